@@ -6,7 +6,6 @@ module Chaos
   # `--backups`: checks that a backup plus the binlog archive restores exactly the cluster's data.
   class BackupCheck
     OPS = %w[backup backup-binlogs].map { |name| File.join(Lab::RELEASE, "templates/ops/#{name}.yml") }.freeze
-    RUN = '/var/vcap/jobs/backup/bin/run'
     TABLES = %w[accounts entries transfers].freeze
 
     # Starts an S3 store and returns properties that take backups often enough for faults to hit them.
@@ -38,7 +37,7 @@ module Chaos
     private
 
     def member = @lab.members.first
-    def run(*arguments) = @lab.exec(member, RUN, *arguments, limit: 180)
+    def run(*arguments) = @lab.exec(member, 'galera-ctl', 'backup', *arguments, limit: 180)
     def backup_names = run('list').out.scan(/^\d{8}T\S+$/)
     def live(table) = @lab.sql(member, "SELECT * FROM chaos.#{table}").out.tr("\t", ',').lines(chomp: true).sort
     def restored(dump, table) = dump.scan(/^INSERT INTO `#{table}` VALUES(.*?);$/m).join.delete("'").scan(/\((.*?)\)/).flatten.sort

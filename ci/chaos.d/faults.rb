@@ -83,7 +83,7 @@ module Chaos
 
     # Ends cluster-wide and per-member maintenance.
     def end_maintenance
-      [[], *@lab.members.map { |m| ['--member', m] }].each { |of| @lab.exec(Invariants.new(@lab, nil).deployed.first, CTL, 'maintenance', 'off', '--force', *of, limit: 40) }
+      [[], *@lab.members.map { |m| [m] }].each { |of| @lab.exec(Invariants.new(@lab, nil).deployed.first, CTL, 'maintenance', 'off', '--force', *of, limit: 40) }
     end
 
     def in_maintenance? = @lab.vms.any? { |v| v.exec('sh', '-c', "cat #{STORE}/galera/maintenance.json 2>/dev/null").out.match?(/"(on|since|reason)"/) }
@@ -372,7 +372,7 @@ module Chaos
 
     def during_maintenance(item)
       index = item.on.first
-      arguments = item.how == 'member' ? ['--member', member_name(index)] : []
+      arguments = item.how == 'member' ? [member_name(index)] : []
       log_result(index, up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', 'on', '--reason', 'chaos', '--for', '1m', *arguments))
       yield
       log_result(index, up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', 'off', '--force', *arguments))
@@ -380,7 +380,7 @@ module Chaos
 
     def move(item)
       index = item.on.first
-      log_result(index, sh(index, "#{'timeout -s KILL 1.5' if item.how == 'killed'} #{CTL} writer move #{"--to #{member_name(index)}" if item.how == 'here'}"))
+      log_result(index, sh(index, "#{'timeout -s KILL 1.5' if item.how == 'killed'} #{CTL} switchover #{member_name(index) if item.how == 'here'}"))
     end
 
     def during_out(item)

@@ -5,7 +5,7 @@ require 'json'
 module Chaos
   # A simulated operator who runs exactly the commands that `galera-ctl diagnose` recommends, and nothing else.
   class Operator
-    FORCED_BOOTSTRAP = %r{/var/vcap/jobs/bootstrap/bin/run --node ([\w/-]+)((?: --new-state-uuid| --during-maintenance| --accept-(?:missing|alive) [\w/-]+)*)}
+    FORCED_BOOTSTRAP = %r{galera-ctl bootstrap ([\w/-]+)((?: --new-state-uuid| --during-maintenance| --accept-(?:missing|alive) [\w/-]+)*)}
     REJOIN_CODES = %w[AheadOfCluster StateUuidMismatch Inconsistent UnknownPosition TableMissing].freeze
     # Messages of a member that lost an inconsistency vote. Its code is not always Inconsistent.
     INCONSISTENT = /lost an inconsistency vote|voted this member out as inconsistent/
@@ -80,9 +80,9 @@ module Chaos
     def force_bootstrap(node, accepted)
       arguments = accepted.split
       @abandoned.concat(arguments.reject { |w| w.start_with?('--') })
-      result = @lab.exec(node, '/var/vcap/jobs/bootstrap/bin/run', '--node', node, *arguments, limit: 300)
-      record_action("bin/run --node #{node}#{accepted}", result)
-      record_refusal("bin/run --node #{node}#{accepted}", result) if refused?(result)
+      result = @lab.exec(node, Faults::CTL, 'bootstrap', node, *arguments, limit: 300)
+      record_action("galera-ctl bootstrap #{node}#{accepted}", result)
+      record_refusal("galera-ctl bootstrap #{node}#{accepted}", result) if refused?(result)
     end
 
     def errand(instance)

@@ -132,7 +132,7 @@ class ForecastTrial
   # Follows the diagnosis's advice as an operator would, so that the lost rows can be counted.
   def recover_manually
     last = ctl('status').dig('diagnosis', 'advice', 'commands').find { |command| command['last_resort'] }
-    result = lab.exec(0, 'sh', '-c', last ? last['command'] : '/var/vcap/jobs/bootstrap/bin/run')
+    result = lab.exec(0, 'sh', '-c', last ? last['command'] : 'galera-ctl bootstrap')
     raise "manual recovery failed: #{result}" unless result.ok?
     wait('all members to be Synced') { healthy? }
     'blocked'

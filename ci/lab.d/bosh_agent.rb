@@ -15,7 +15,7 @@ class Lab
     # BOSH puts no timeout on hooks and errands. This one only keeps a test from hanging forever.
     SCRIPT_TIMEOUT = 1800
     # Hooks and errands inherit the agent's TMPDIR, in which only root can write.
-    SCRIPT_ENV = { 'TMPDIR' => '/var/vcap/data/tmp' }.freeze
+    SCRIPT_ENV = { 'PATH' => Vm::PATH, 'TMPDIR' => '/var/vcap/data/tmp' }.freeze
 
     def initialize(vm) = @vm = vm
 
@@ -162,7 +162,7 @@ class Lab
       @vm.exec('pkill', '-KILL', '-x', 'monit') if @vm.command_lines('monit').any?
       Lab.wait("#{@vm.name}: the old monit to exit", 5) { @vm.command_lines('monit').empty? }
       # Same priority as on a stemcell.
-      started = @vm.exec('nice', '-n', '-10', *MONIT)
+      started = @vm.exec('nice', '-n', '-10', *MONIT, env: { 'PATH' => Vm::PATH })
       raise Error, "#{@vm.name}: monit failed to start: #{started}" unless started.ok?
       Lab.wait("#{@vm.name}: monit to answer", 10) { monit('-B', 'summary').ok? }
     end

@@ -7,6 +7,11 @@ hostname "$name"
 mkdir -p /var/vcap
 mount --bind "$root/vcap" /var/vcap
 mount --bind "$root/resolv.conf" /etc/resolv.conf
+# pre-start writes to these directories of the root disk. Each VM has its own, so the host's are never changed.
+for dir in /usr/local/bin /etc/profile.d; do
+  install -d -m 0755 "$root/rootfs$dir"
+  mount --bind "$root/rootfs$dir" "$dir"
+done
 # The persistent disk is a directory, or an ext4 image that tests can fill, corrupt or freeze.
 if [ -f "$root/disk.img" ]; then
   mount -o loop,errors=remount-ro "$root/disk.img" /var/vcap/store

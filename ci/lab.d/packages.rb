@@ -51,7 +51,7 @@ class Lab
       compiled.each { |name| link(compiled_package(name), File.join(@dir, name)) }
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
       raise Error, "MariaDB #{series.name} is not installed: run `ci/setup demo mariadb-11.8`" unless names.include?(series.package)
-      self.class.link_programs(install_executable('mariadb-galera')) unless compiled.include?('mariadb-galera')
+      install_mariadb_galera unless compiled.include?('mariadb-galera')
       # Optional, because ci/demo does not build it.
       install_executable('galera-backup') if !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
     end
@@ -61,6 +61,13 @@ class Lab
     private
 
     def cargo_output(name) = File.join(Lab::RELEASE, 'target', ENV.fetch('LAB_PROFILE', 'release'), name)
+
+    # Does what packages/mariadb-galera/packaging does after compiling.
+    def install_mariadb_galera
+      bin = install_executable('mariadb-galera')
+      self.class.link_programs(bin)
+      Lab.run!(File.join(bin, 'mariadb-galera'), 'manuals', File.join(bin, '..', 'share'))
+    end
 
     # Installs Cargo's executable `name` as the package of the same name. Returns the package's bin directory.
     def install_executable(name)

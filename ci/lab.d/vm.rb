@@ -8,7 +8,10 @@ require_relative 'posix_spawn'
 class Lab
   # A simulated VM: its own network, mount, PID, IPC and UTS namespaces, and its own /var/vcap.
   class Vm
+    # The PATH that bosh-agent gives to hooks, errands and monit.
     PATH = '/usr/sbin:/usr/bin:/sbin:/bin'
+    # The PATH after `bosh ssh` and `sudo`.
+    OPERATOR_PATH = "#{PATH}:/usr/local/bin".freeze
     # The open-file limit is a stemcell's. monit closes every descriptor up to the limit each time it starts a program.
     OPEN_FILES = 1024
     SPAWN_OPTIONS = { unsetenv_others: true, rlimit_nofile: [OPEN_FILES, Process.getrlimit(:NOFILE).last] }.freeze
@@ -59,10 +62,10 @@ class Lab
     def mark_stopped = FileUtils.touch(File.join(root, 'stopped'))
     def clear_stopped = FileUtils.rm_f(File.join(root, 'stopped'))
 
-    # Runs a command in the VM as root, with BOSH's PATH and a timeout of `limit` seconds. Returns a Result.
+    # Runs a command in the VM as root, with an operator's PATH and a timeout of `limit` seconds. Returns a Result.
     def exec(*command, env: {}, limit: 120, chdir: '/var/vcap/bosh', stdin: '')
       entered = nsenter_command('timeout', '-k', '5', (limit * TIMEOUT_FACTOR).to_s, *command, chdir: chdir)
-      env = { 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env).compact
+      env = { 'PATH' => OPERATOR_PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env).compact
       out, err, status = PosixSpawn.capture(env, ['prlimit', "--nofile=#{OPEN_FILES}:", *entered], stdin: stdin)
       Result.new(out, err, status.exitstatus || (128 + status.termsig))
     end
@@ -76,7 +79,7 @@ class Lab
 
     # Replaces this process with the command, which inherits the terminal.
     def exec_interactive(*command)
-      Kernel.exec({ 'PATH' => PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *nsenter_command(*command), **SPAWN_OPTIONS)
+      Kernel.exec({ 'PATH' => OPERATOR_PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *nsenter_command(*command), **SPAWN_OPTIONS)
     end
 
     # Returns the host command line that runs `command` in the VM.
@@ -120,7 +123,7 @@ class Lab
     # Deletes the VM and keeps its persistent disk.
     def remove
       power_off
-      FileUtils.rm_rf([vcap('jobs'), vcap('data'), vcap('monit'), vcap('applied'), vcap('sys/run')])
+      FileUtils.rm_rf([vcap('jobs'), vcap('data'), vcap('monit'), vcap('applied'), vcap('sys/run'), File.join(root, 'rootfs')])
     end
 
     # Path of the disk image. It does not exist if the persistent disk is a directory.

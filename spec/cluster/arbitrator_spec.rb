@@ -230,7 +230,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     wait('garbd to lose quorum') { health(arbitrator).last.include?('no quorum') }
     lab.monit(0, 'start', 'mariadb')
     wait_phase('mysql/0', 'waiting')
-    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', missing)
+    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/0', '--accept-missing', missing)
     expect(forced.text).to include('Recovered in part: mysql/0'), forced.to_s
     wait_voting(limit: 90)
     group = observation(0).dig('arbitrators', 0, 'status', 'group_name')

@@ -312,7 +312,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(1, 'the stale member does not have this')
       lab.power_off(1, 2)
       lab.power_on(0)
-      wait_detail('mysql/0', %r{not reachable: mysql/1 .*--node mysql/0 --accept-missing mysql/1 --accept-missing mysql/2})
+      wait_detail('mysql/0', %r{not reachable: mysql/1 .*galera-ctl bootstrap mysql/0 --accept-missing mysql/1 --accept-missing mysql/2})
       10.times { expect(lab.mariadbd(0)).to be_nil; sleep 0.3 }
       lab.power_on(1, 2)
       wait_healthy
@@ -324,15 +324,16 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(0, 'all three have this')
       lab.power_off(0, 1, 2)
       lab.power_on(0, 1)
-      pattern = %r{not reachable: mysql/2 .*--node mysql/\d --accept-missing mysql/2}
+      pattern = %r{not reachable: mysql/2 .*galera-ctl bootstrap mysql/\d --accept-missing mysql/2}
       [0, 1].each { |i| wait_detail("mysql/#{i}", pattern) }
       sleep 3
       expect([0, 1].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
       refused = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run')
       expect([refused.status, refused.text]).to match([3, a_string_matching(pattern)])
-      unnamed = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0')
+      unnamed = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/0')
       expect([unnamed.status, unnamed.text]).to match([3, a_string_including('could lose transactions of mysql/2', '--accept-missing mysql/2')])
-      forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2')
+      forced = lab.exec(0, *%w[galera-ctl bootstrap mysql/0 --accept-missing mysql/2])
+      expect([forced.status, forced.out.scan(%r{^\[(\d)/7\]}).join.squeeze]).to match([0, /1234567\z/]), forced.to_s
       expect(forced.text).to include('Recovered in part: mysql/0 was bootstrapped', 'Excluded: mysql/2: it may have unreplicated commits'), forced.to_s
       wait_healthy_among([0, 1])
       expect(member_state(1)['epoch_history'].last).to include('bootstrapped_member' => 'mysql/0', 'excluded' => [a_string_starting_with('mysql/2:')])
@@ -351,7 +352,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.recreate(2, await: false)
       wait_detail('mysql/0', %r{mysql/2 is empty now, and may have been the most advanced member.*--accept-missing mysql/2})
       expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
-      forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/2')
+      forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
       expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'Excluded: mysql/2')]), forced.to_s
       wait_healthy
       expect_nothing_lost

@@ -34,6 +34,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     wait_healthy
     expect(lab.run_errand('verify').values.map { |it| expect_success(it).out }).to match([/is assigned to verify/, /is assigned to verify/, /Verified: /])
     expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Verified +20/m)
+    expect(JSON.parse(backup(2, 'list', '--json').out)['backups'].first).to include('name' => manifest['name'], 'verification' => include('passed' => true))
     expect(extra_store_entries(2)).to eq([])
     wait('the warning to clear') { warning_codes.grep(/Backup/).empty? }
     expect(ctl(0, 'status').text).to include("The newest verified backup is #{manifest['name']}")
@@ -185,7 +186,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     kill_on_output('Bootstrapping the cluster', 2, *command)
     status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo the restore') } }
     expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data', "#{BackupHelpers::RUN} restore")
-    first, second = status.out.scan(%r{^ +(/var/vcap/\S+ (?:--node|rejoin) .*)$}).flatten
+    first, second = status.out.scan(%r{^ +(galera-ctl (?:bootstrap|rejoin) .*)$}).flatten
     lab.exec(2, *first.split, limit: 120)
     wait('mysql/2 to refuse to join') { supervisor(2)&.dig('join_refusal') }
     expect_success(lab.exec(2, *second.split))
@@ -278,8 +279,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.power_off(0, 1, 2)
     [0, 1].each { |i| roll_back(i) }
     lab.power_on(0, 1, 2)
-    status = wait('status to ask for an operator decision') { ctl(2, 'status').then { |it| it.text if it.text.match?(/DivergentHistories.*bootstrap.bin.run --node/) } }
-    lab.exec(2, *status[%r{/var/vcap/jobs/bootstrap/bin/run --node mysql/2( --accept-missing \S+)*}].split, limit: 120)
+    status = wait('status to ask for an operator decision') { ctl(2, 'status').then { |it| it.text if it.text.match?(/DivergentHistories.*galera-ctl bootstrap mysql/) } }
+    lab.exec(2, *status[%r{galera-ctl bootstrap mysql/2( --accept-missing \S+)*}].split, limit: 120)
     wait_healthy_among([1, 2])
     expect_nothing_lost([1, 2])
     expect(wait('mysql/0 to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include('StateUuidMismatch')

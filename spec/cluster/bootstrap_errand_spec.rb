@@ -110,7 +110,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       remove_saved_views([0, 1])
       start_all([0, 1])
       [0, 1].each { |i| wait_phase(i, 'waiting') }
-      result = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2')
+      result = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/0', '--accept-missing', 'mysql/2')
       expect([result.status, result.text]).to match([3, a_string_including('mysql/2', 'Galera port')])
       expect([0, 1].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     ensure
@@ -250,7 +250,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       total_outage
       first_run = Thread.new { errand('mysql/0').values.first }
       wait('a coordinator to fence the members') { supervisor(2)&.dig('fence') }
-      second = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/2')
+      second = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/2')
       expect([second.status, second.text]).to match([3, a_string_including('Refused: bootstrap errand on mysql/0 is coordinating a bootstrap')])
       expect(first_run.value.status).to eq(0), first_run.value.to_s
       wait_healthy

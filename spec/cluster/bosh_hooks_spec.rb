@@ -154,7 +154,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       commit_only_on_mysql2
       lab.power_off(2)
       [0, 1].each { |i| lab.start(i, await: false) }
-      forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/2')
+      forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
       expect(forced.text).to include('Recovered in part'), forced.to_s
       lab.power_on(2)
       started_at = Time.now

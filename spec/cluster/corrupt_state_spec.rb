@@ -95,13 +95,13 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.instances.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     kill_during_ddl(lab.instances)
     start_all
-    lab.instances.each { |i| wait_detail(i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*--node mysql\/\d/) }
+    lab.instances.each { |i| wait_detail(i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*galera-ctl bootstrap mysql\/\d/) }
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     status = ctl(0, 'status', '--json')
     expect([status.status, JSON.parse(status.out).dig('diagnosis', 'code')]).to eq([12, 'NoRecoverablePosition'])
-    node = supervisor(0)['detail'][%r{--node (mysql/\d)}, 1]
+    node = supervisor(0)['detail'][%r{galera-ctl bootstrap (mysql/\d)}, 1]
     accept = supervisor(0)['detail'].scan(/--accept-missing mysql\/\d/).flat_map(&:split)
-    forced = run_bootstrap(0, '--node', node, *accept)
+    forced = run_bootstrap(0, node, *accept)
     expect([forced.status, forced.text]).to match([0, a_string_including('Recovered:')]), forced.to_s
   end
 
@@ -143,12 +143,12 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.exec(1, 'truncate', '-s', '0', data_path(1, 'grastate.dat'))
     lab.exec(2, 'dd', 'if=/dev/urandom', 'bs=90', 'count=1', 'status=none', "of=#{data_path(2, 'grastate.dat')}")
     start_all
-    wait_detail('mysql/0', %r{--node mysql/0})
+    wait_detail('mysql/0', %r{galera-ctl bootstrap mysql/0})
     sleep 2
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     refused = run_bootstrap(1)
-    expect([refused.status, refused.text]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', '--node mysql/0')])
-    forced = run_bootstrap(1, '--node', 'mysql/0')
+    expect([refused.status, refused.text]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', 'galera-ctl bootstrap mysql/0')])
+    forced = run_bootstrap(1, 'mysql/0')
     expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/0 was bootstrapped')]), forced.to_s
   end
 

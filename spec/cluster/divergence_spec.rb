@@ -52,7 +52,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     before = offline_position(2)
     [0, 1].each { |i| lab.start(i, await: false) }
     # Choose mysql/1: mysql/0 left earlier, and a view change consumes a seqno like a transaction.
-    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/2')
+    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
     expect(forced.text).to include('Recovered in part: mysql/1'), forced.to_s
     lab.power_on(2)
     lab.start(2, await: false)
@@ -89,15 +89,15 @@ RSpec.describe 'members with diverged data', type: :cluster do
     lab.power_off(2)
     [0, 1].each { |i| lab.start(i, await: false) }
     # Choose mysql/1: mysql/0 left earlier, and a view change consumes a seqno like a transaction.
-    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/2')
+    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
     expect(forced.text).to include('Recovered in part: mysql/1'), forced.to_s
     expect(lab.sql(1, "INSERT INTO ledger.entries VALUES ('on the other side')")).to be_ok
     lab.power_on(2)
     lab.start(2, await: false)
     wait_detail('mysql/2', /AheadOfCluster/)
     [0, 1].each { |i| lab.stop(i, skip_drain: true) }
-    wait_detail('mysql/2', /not reachable: mysql\/0 .*--node mysql\/2 --accept-missing mysql\/0 --accept-missing mysql\/1/)
-    result = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
+    wait_detail('mysql/2', /not reachable: mysql\/0 .*galera-ctl bootstrap mysql\/2 --accept-missing mysql\/0 --accept-missing mysql\/1/)
+    result = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
     expect(result.text).to include('Recovered in part: mysql/2 was bootstrapped', 'Excluded: mysql/1'), result.to_s
     [0, 1].each { |i| lab.start(i, await: false) }
     [0, 1].each do |i|
@@ -120,7 +120,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     # Heal this link last: together the two would regain quorum before they learn of the forced bootstrap.
     [[0, 1], [1, 0]].each { |at, from| drop_from(from, at: at) }
     wait('all members to be non-Primary') { lab.instances.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
-    forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
+    forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
     expect(forced.text).to include('Recovered in part: mysql/2 was bootstrapped'), forced.to_s
     40.times { |n| write(2, "onward #{SecureRandom.hex(4)} #{n}") }
     expect([0, 1].all? { |i| lab.mariadbd(i) }).to be(true)

@@ -16,7 +16,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   end
 
   def force_bootstrap(on, node, *accepted, args: [])
-    lab.exec(on, '/var/vcap/jobs/bootstrap/bin/run', '--node', node, *accepted.flat_map { |name| ['--accept-missing', name] }, *args, limit: 200)
+    lab.exec(on, '/var/vcap/jobs/bootstrap/bin/run', node, *accepted.flat_map { |name| ['--accept-missing', name] }, *args, limit: 200)
   end
 
   def wait_positions_persisted
@@ -72,7 +72,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     # The joiner may already have aborted the join.
     lab.exec(2, 'pkill', '-KILL', '-x', 'mariadbd')
     lab.start(1, await: false)
-    wait_detail('mysql/1', %r{--node mysql/2 --accept-missing mysql/0}, 120)
+    wait_detail('mysql/1', %r{galera-ctl bootstrap mysql/2 --accept-missing mysql/0}, 120)
     refused = force_bootstrap(1, 'mysql/1', 'mysql/0')
     expect([refused.status, refused.text]).to match([3, a_string_including('mysql/2')]), refused.to_s
     result = force_bootstrap(1, 'mysql/2', 'mysql/0')

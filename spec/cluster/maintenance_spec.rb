@@ -95,19 +95,19 @@ RSpec.describe 'maintenance mode', type: :cluster do
         wait_detail('mysql/2', /maintenance of the whole cluster is on/)
         lab.monit(2, 'restart', 'mariadb')
         # A refused errand must not leave an override behind.
-        forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/2', '--during-maintenance')
+        forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--during-maintenance')
         expect_result(forced, 3, 'Refused: a primary component exists')
       end
       wait_detail('mysql/2', /maintenance of the whole cluster is on/)
       expect(supervisor(2).dig('maintenance_gate', 'override_owner')).to be_nil
       # The health check reports the real state, and adds that maintenance is on.
       wait('the health check to report stopped and maintenance') { http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/] }
-      expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', '/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance start --member mysql/2', 'warning Maintenance:')
+      expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', 'galera-ctl maintenance start mysql/2', 'warning Maintenance:')
       expect(errand('mysql/0')['mysql/0']).to have_attributes(status: 3, out: a_string_including('Refused: maintenance of the whole cluster is on'))
     end
 
     it 'lets the operator start one named member once' do
-      allowed = maintenance('start', '--member', 'mysql/2')
+      allowed = maintenance('start', 'mysql/2')
       expect([allowed.status, allowed.out]).to match([0, a_string_including('mysql/2 may start once')])
       wait_healthy
       expect(events(2, 'maintenance.override')).to eq(1)
@@ -157,7 +157,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       refused = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run')
       expect_result(refused, 3, 'Refused: maintenance of the whole cluster is on', '--during-maintenance')
       expect(lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--during-maintenance').status).to eq(2)
-      forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--during-maintenance')
+      forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--during-maintenance')
       expect([forced.status, forced.out]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped')]), forced.to_s
       wait_healthy
       expect_nothing_lost
@@ -189,7 +189,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
   describe 'for one member' do
     # Covers: H2
     it 'keeps only that member down' do
-      switch_on('--member', 'mysql/1')
+      switch_on('mysql/1')
       before = lab.mariadbd(2)
       lab.kill(2)
       wait('a new mariadbd on mysql/2') { (now = lab.mariadbd(2)) && now != before }
@@ -198,10 +198,10 @@ RSpec.describe 'maintenance mode', type: :cluster do
         lab.kill(1)
         wait_detail('mysql/1', %r{maintenance of mysql/1 is on, by alice})
       end
-      expect_result(maintenance('off'), 0, 'nothing to end', '/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance off --member mysql/1')
-      refused = maintenance('off', '--member', 'mysql/1')
+      expect_result(maintenance('off'), 0, 'nothing to end', 'galera-ctl maintenance off mysql/1')
+      refused = maintenance('off', 'mysql/1')
       expect_result(refused, 3, 'mysql/1 would join', 'mysql/1: MemberDown')
-      switch_off('--member', 'mysql/1', '--force')
+      switch_off('mysql/1', '--force')
       wait_healthy
     end
 
@@ -251,7 +251,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
         wait_detail('mysql/2', /maintenance of the whole cluster is on/)
       end
       expect(maintenance_states(0)['cluster']).to eq('on'), 'maintenance ended while a member was down'
-      maintenance('start', '--member', 'mysql/2', '--reason', 'done')
+      maintenance('start', 'mysql/2', '--reason', 'done')
       wait_healthy
       wait('maintenance to end automatically') { lab.instances.all? { |i| maintenance_states(i)['cluster'] == 'off' } }
       expect(maintenance('status').out).to include('is off, by expiry (healthy, no action pending)')
@@ -274,7 +274,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
         [%w[on --reason r --for 90d], /until: .*31 days/],
         [%w[on --reason r --until yesterday], /until/],
         [['on', '--reason', "two\nlines"], /reason: expected one line/],
-        [%w[on --reason r --member mysql/9], %r{there is no member "mysql/9"}],
+        [%w[on --reason r mysql/9], %r{mysql/9 is not a member; members are mysql/0, mysql/1}],
         [%w[maybe], /maybe/]
       ].each do |arguments, error|
         result = maintenance(*arguments)

@@ -124,6 +124,8 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     # The same instant with a fraction and an offset: the offset must not be dropped.
     expect(dumped('--to-time', Time.iso8601(time).getlocal('+02:00').iso8601(3))).to eq(expected)
     expect(error_text(backup(1, 'restore', '--to-time', (Time.now.utc + 3600).iso8601))).to include('the recovery target is beyond the archived binlogs')
+    expect(error_text(backup(1, 'restore', '--to-time', '2020-01-01'))).to include('cannot restore to 2020-01-01 00:00:00 UTC. The earliest recovery point is 20')
+    expect(backup(1, 'transactions', '--json').out.lines.map { |line| JSON.parse(line)['gtid'] }).to include(last)
     expect_a_replica_to_follow(expect_success(backup(1, 'unpack', '--to-gtid', last)).text[/`(SET [^`]*)`/, 1])
 
     # Two members may have archived the same segment.

@@ -58,8 +58,8 @@ RSpec.describe 'planned switchover', type: :cluster do
   end
 
   it 'switches to a named member and lets an open transaction finish' do
-    without_errors('writer move') do
-      with_open_transaction { expect(run_ctl(1, *%w[writer move --to mysql/2])).to match([0, /All sessions have ended. The writer is mysql.2/]) }
+    without_errors('switchover') do
+      with_open_transaction { expect(run_ctl(1, *%w[switchover mysql/2])).to match([0, /All sessions have ended. The writer is mysql.2/]) }
     end
     expect(writers).to eq(['mysql/2'])
   end
@@ -67,7 +67,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'switches while no client is connecting, and kills a transaction that exceeds --wait' do
     from, open = current_writer, connect('proxy/0')
     open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('too long')")
-    expect(run_ctl(0, *%w[writer move --wait 1s])).to match([0, /still active: 1/])
+    expect(run_ctl(0, *%w[switchover --wait 1s])).to match([0, /still active: 1/])
     expect { wait('the session to be killed', 20) { open.query('SELECT 1').empty? } }.to raise_error(Lab::Connection::Lost)
     expect(writers).not_to include(from)
   end
@@ -114,8 +114,30 @@ RSpec.describe 'planned switchover', type: :cluster do
   end
 
   it 'exits with 2 for an unknown member, and for a table name without a database' do
-    expect(run_ctl(0, *%w[writer move --to mysql/9]).first).to eq(2)
+    [%w[switchover], %w[restart], %w[bootstrap], %w[rejoin], %w[member out], %w[maintenance start]].each do |command|
+      expect(run_ctl(0, *command, 'mysql/9')).to match([2, %r{mysql/9 is not a member; members are mysql/0, mysql/1, mysql/2}])
+    end
+    expect(run_ctl(0, *%w[member out mysql/1])).to match([2, %r{bosh ssh mysql/1}])
     expect(run_ctl(0, 'schema', 'change', '--compatible', 'CREATE INDEX again ON entries (note(9))').first).to eq(2)
+  end
+
+  it 'has galera-ctl on the PATH with completions, and explains a wrong VM, user or job' do
+    expect(lab.exec(1, 'galera-ctl', 'sql', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out).to end_with("mysql/1\tledger\n")
+    expect(lab.exec(0, 'bash', '-lc', 'complete -p galera-ctl').out).to include('_galera')
+    expect(lab.exec(0, 'sh', '-lc', 'true').err).to eq('')
+    expect(status_and_text(lab.exec('proxy/0', 'galera-ctl', 'status'))).to match([2, /not a cluster member.*bosh ssh/])
+    expect(status_and_text(lab.exec(0, *%w[setpriv --reuid=nobody --clear-groups galera-ctl backup list]))).to match([2, /needs root.*sudo/])
+    expect(run_ctl(0, 'backup', 'list')).to match([2, /no backup job/])
+  end
+
+  it 'prints JSON for the commands that report' do
+    json = ->(*command) { JSON.parse(ctl(0, *command, '--json').out) }
+    expect(json.call('state')).to eq('member' => 'mysql/0', 'state' => 'running')
+    expect(json.call('seqno')).to include('seqno' => be_positive)
+    expect(json.call('upgrade-check').keys).to include('ready', 'blockers')
+    expect(json.call('maintenance', 'status')['members'].map { |member| member['in_maintenance'] }).to eq([false] * 3)
+    expect(json.call('timeline', '/var/vcap/sys/log/mariadb')['events']).to include(include('time', 'member', 'kind', 'text'))
+    expect(lab.exec(0, 'test', '-f', json.call('report', '--last', '1m')['report'])).to be_ok
   end
 
   def add_index(member, *options) = run_ctl(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
@@ -159,7 +181,9 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(add_index(first, '--compatible')).to match([1, /schema change failed on #{first}.*error 1061/])
     expect(supervisor(first)['fence']).to be_nil
     wait_healthy
-    (lab.members - [first]).each { |m| expect(add_index(m, '--compatible')).to match([0, /is Synced again/]) }
+    second, last = lab.members - [first]
+    expect(add_index(second, '--compatible')).to match([0, /is Synced again.*table definition yet: #{last}\. Run/])
+    expect(add_index(last, '--compatible')).to match([0, /is Synced again.*The schema change is complete/])
     expect(members_with_index).to eq(lab.members)
   end
 
@@ -183,11 +207,12 @@ RSpec.describe 'planned switchover', type: :cluster do
     before, last = server_processes, current_writer
     without_errors('restart') { expect(run_ctl(0, 'restart')).to match([0, /#{last} is Synced again. All members were restarted/]) }
     expect(server_processes & before).to eq([])
+    expect(run_ctl(0, *%w[restart mysql/1 --dry-run])).to match([0, %r{Restart order: mysql/1\.}])
   end
 
   it 'keeps a writer other than the first member when many clients connect at once' do
     current_writer
-    expect(run_ctl(0, 'writer', 'move', '--to', 'mysql/2').first).to eq(0)
+    expect(run_ctl(0, 'switchover', 'mysql/2').first).to eq(0)
     ask = "mariadb --no-defaults -h #{lab.address('proxy/0')} -u client -psecret -Nse 'SELECT @@wsrep_node_name'"
     # The clients queue up while HAProxy is suspended, so that it accepts them all at once.
     at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; sleep 0.3; pkill -CONT -x haproxy; wait"
@@ -211,7 +236,7 @@ RSpec.describe 'planned switchover', type: :cluster do
       # The open transaction keeps the switchover from finishing.
       open = connect(from).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
       with_clients("#{victim} killed") do
-        move = Thread.new { run_ctl(from, 'writer', 'move') }
+        move = Thread.new { run_ctl(from, 'switchover') }
         wait('the switchover to start') { proxy_reports(from).any? { |p| p['is_draining_member'] } }
         expect(lab.exec(on || from, 'pkill', '-KILL', '-x', programs)).to be_ok
         open.close

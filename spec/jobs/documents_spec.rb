@@ -78,7 +78,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'keep help texts within 80 columns', :executables do
     commands = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten - ['help']
     helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
-    helps += [%w[member out], %w[writer move], %w[schema change]].map { |c| [galera_ctl, *c] }
+    helps += [%w[member out], %w[schema change]].map { |c| [galera_ctl, *c] }
     wide = helps.to_h { |command| [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }] }
     expect(wide.reject { |_, lines| lines.empty? }).to eq({})
   end
@@ -86,11 +86,10 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'include man pages and shell completions', :executables do
     Dir.mktmpdir do |share|
       expect(system([galera_ctl, 'mariadb-galera'], 'manuals', share)).to be(true)
-      expect(system(Rendering.program('galera-backup'), 'manuals', share)).to be(true)
       expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1")).to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
-      expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-backup _galera-bootstrap _galera-ctl])
+      expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-ctl])
       tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
-      { 'galera-ctl fore' => 'forecast', 'galera-ctl maintenance on --rea' => '--reason', 'galera-bootstrap --dry' => '--dry-run' }.each do |typed, word|
+      { 'galera-ctl fore' => 'forecast', 'galera-ctl maintenance on --rea' => '--reason', 'galera-ctl backup restore --conf' => '--config --confirm-data-loss', 'galera-ctl hea' => '' }.each do |typed, word|
         script = "#{share}/bash-completion/completions/#{typed.split.first}.bash"
         expect(Open3.capture2e('bash', '-c', tab, script, *typed.split).first.strip).to eq(word)
       end

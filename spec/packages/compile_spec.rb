@@ -89,10 +89,8 @@ RSpec.describe 'Package', :packages do
           programs.each { |b| expect(run(directory, name, "/var/vcap/packages/#{name}/bin/#{b}", '--help')).to include('Usage') }
         end
       when 'galera-backup'
-        it 'contains only the executable, man pages and completions' do
-          manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh)\b}) }
-          expect(manuals).to include('share/man/man1/galera-backup.1', 'share/bash-completion/completions/galera-backup.bash')
-          expect(rest).to match_array(%w[share bin bin/galera-backup])
+        it 'contains only the executable' do
+          expect(Dir.glob('**/*', base: directory)).to match_array(%w[bin bin/galera-backup])
           expect(run(directory, name, "/var/vcap/packages/#{name}/bin/galera-backup", '--help')).to include('Usage')
         end
       when 'socat'

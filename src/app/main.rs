@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::ExitCode;
 
-use app::bin::{agent, arbitrator, bootstrap, ctl, drain, hook, manuals, proxy, smoke, start, stream};
+use app::bin::{agent, arbitrator, bootstrap, ctl, drain, hook, install, proxy, smoke, start, stream};
 use host::child_command::own_program_command;
 use host::{cli, print_line};
 
@@ -33,8 +33,8 @@ fn main() -> ExitCode {
     // Otherwise the first argument names the program, as in `cargo run -- galera-ctl status`.
     let mut args = std::env::args_os().skip(1);
     if let Some(program) = args.next() {
-        if program == "manuals" {
-            return manuals::main();
+        if program == "manuals" || program == "add-to-path" {
+            return install::main();
         }
         let error = own_program_command("/proc/self/exe").arg0(program).args(args).exec();
         return cli::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));

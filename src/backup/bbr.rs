@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
+use host::backup_args::RestorePointArgs;
 use host::print_line;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
@@ -16,7 +17,7 @@ use protocol::exit_codes::ProgramExit;
 use crate::context_and_task_lock::BackupContext;
 use crate::create;
 use crate::restore::{print_refusal, restore_cluster};
-use crate::restore_point::RestorePointArgs;
+use crate::restore_point::RestorePoint;
 
 /// Time that the lock and unlock scripts wait for the acting member to be Synced. Enough for a member that has just
 /// finished a backup or an IST; after an SST, BBR must be run again.
@@ -65,9 +66,11 @@ pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<Prog
         BbrScript::Backup => create::create_backup_and_prune(context),
         BbrScript::PreRestoreLock => Ok(check_restore(&context.poll_members(), acting_member, &consent, 0)
             .map_or_else(|reason| print_refusal(&reason), |()| ProgramExit::Done)),
-        BbrScript::Restore => {
-            restore_cluster(context, &RestorePointArgs::default().resolve(&context.repository)?, &consent)
-        }
+        BbrScript::Restore => restore_cluster(
+            context,
+            &RestorePoint::from_args(&context.repository, &RestorePointArgs::default())?,
+            &consent,
+        ),
         BbrScript::PreBackupLock | BbrScript::PostBackupUnlock | BbrScript::PostRestoreUnlock => {
             let (started_at, timeout) = (Instant::now(), SYNCED_TIMEOUT);
             while !context.poll_members().iter().any(|peer| peer.member.name == *acting_member && is_synced(peer)) {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use galera::binlog::{BINLOG_MAGIC, BinlogEventRole, Gtid};
+use host::progress_meter::ProgressMeter;
 use host::sql::quote_literal;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
@@ -32,7 +33,7 @@ const RELAY_LOG_FILE: &str = "relay.000001";
 /// Applies the transactions selected by `point` to `data`, and fails at the first one that cannot be applied. No server
 /// may be running on `data`, and none is left running.
 pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, point: &RestorePoint) -> Result<()> {
-    let (wanted, mut transactions_read) = (point.replay.skipped..point.replay.skipped + point.replay.applied, 0);
+    let (wanted, mut transactions_read) = (point.replay.skipped..point.replay.skipped + point.replay.applied, 0_u64);
     let should_copy = |event: &BinlogEventRole, transactions_read| match event {
         BinlogEventRole::TransactionStart | BinlogEventRole::TransactionBody | BinlogEventRole::TransactionEnd(_) => {
             wanted.contains(&transactions_read)
@@ -41,6 +42,8 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
     };
     let (dir, mut segments, mut applied) = (data.path.join(RELAY_DIR), point.segments.iter().peekable(), None);
     while segments.peek().is_some() {
+        let (done, total) = (transactions_read.max(wanted.start) - wanted.start, point.replay.applied);
+        let _meter = ProgressMeter::start(move || format!("Applying binlogs: {done} of {total} transactions done"));
         fs::create_dir(&dir).with_context(|| format!("could not create {}", dir.display()))?;
         let (mut writer, mut last) = (BufWriter::new(File::create(dir.join(RELAY_LOG_FILE))?), None);
         writer.write_all(&BINLOG_MAGIC)?;

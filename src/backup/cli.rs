@@ -1,4 +1,4 @@
-//! Command line of `galera-backup`, which is run by monit, errands, BOSH Backup and Restore, and operators.
+//! Command line of `galera-backup`, which is run by monit, errands, BOSH Backup and Restore, and `galera-ctl`.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
-use galera::timestamp::Timestamp;
+use host::backup_args::{BackupCommand, BackupSourceArgs};
 use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
@@ -18,14 +18,12 @@ use crate::bbr::{self, BbrScript};
 use crate::compress_and_encrypt::EncryptionKeys;
 use crate::config::BackupConfig;
 use crate::context_and_task_lock::BackupContext;
-use crate::restore::RestoreArgs;
-use crate::restore_point::RestorePointArgs;
-use crate::{create, daemon, extract, list_and_remove, verify};
+use crate::{create, daemon, extract, list_and_remove, restore, verify};
 
 /// Time allowed for `--stop`.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Takes, verifies and restores backups of the cluster, with point-in-time recovery.
+/// Runs the backup job. Operators use `galera-ctl backup`, which calls this program.
 ///
 /// Without a command, takes one backup, even if it runs on all members at once: the other members wait for the selected
 /// one, and take the backup themselves only if that member does not start.
@@ -36,12 +34,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 pub struct Args {
     #[command(flatten)]
     daemon: DaemonArgs,
-    /// File of private keys from age-keygen; use /dev/stdin to keep the keys off this VM's disks
-    #[arg(long, value_name = "FILE", global = true)]
-    identity: Option<PathBuf>,
-    /// Read the backups of another deployment that uses the same storage
-    #[arg(long, value_name = "DEPLOYMENT", global = true)]
-    from_deployment: Option<String>,
+    #[command(flatten)]
+    source: BackupSourceArgs,
     #[command(subcommand)]
     command: Option<BackupSubcommand>,
 }
@@ -49,64 +43,34 @@ pub struct Args {
 impl Args {
     /// Returns whether the command reads backups and leaves the repository unchanged.
     fn only_reads_backups(&self) -> bool {
-        use BackupSubcommand::{Dump, List, Restore, Transactions, Unpack};
-        matches!(self.command, Some(List | Transactions { .. } | Restore(_) | Dump { .. } | Unpack(_)))
+        use BackupCommand::{Dump, List, Restore, Transactions, Unpack};
+        matches!(
+            self.command,
+            Some(BackupSubcommand::Operator(List { .. } | Transactions { .. } | Restore(_) | Dump { .. } | Unpack(_)))
+        )
     }
 }
 
 #[derive(Subcommand)]
 enum BackupSubcommand {
-    /// Take a backup from this member
-    Take,
-    /// List the backups in the repository
-    List,
-    /// List the archived transactions with their times and GTIDs
-    Transactions {
-        /// List the transactions after this backup; defaults to the newest suitable backup
-        backup: Option<String>,
-        /// List only transactions from this time on; accepts an RFC 3339 offset such as +02:00, and defaults to UTC
-        #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp)]
-        since: Option<Timestamp>,
-    },
-    /// Test a backup: restore it into a scratch directory, check every table, and apply its binlogs
-    Verify {
-        /// Name of the backup; defaults to the newest
-        backup: Option<String>,
-        /// Wait for the selected member's result if it is verifying too (used by the verify errand)
-        #[arg(long, conflicts_with = "backup")]
-        errand: bool,
-    },
-    /// Restore the whole cluster; without confirmation, only shows the plan and the data that would be discarded
-    Restore(RestoreArgs),
-    /// Dump a database or some tables from a backup as SQL, optionally at a point in time
-    Dump {
-        #[command(flatten)]
-        target: RestorePointArgs,
-        /// Database to dump
-        #[arg(long, value_name = "NAME")]
-        database: String,
-        /// Dump only this table; may be repeated
-        #[arg(long, value_name = "NAME")]
-        table: Vec<String>,
-    },
-    /// Unpack a backup into a new data directory next to the member's, for example to seed a replica
-    Unpack(RestorePointArgs),
-    /// Delete a backup and the archived binlogs that no other backup needs
-    Remove {
-        /// Name of the backup
-        backup: String,
-    },
+    #[command(flatten)]
+    Operator(BackupCommand),
     /// Run scheduled backups and verifications, and archive binlogs (used by monit)
+    #[command(hide = true)]
     Daemon,
     /// Wait for a backup or restore that is running on this VM (used by BOSH)
+    #[command(hide = true)]
     PreStop,
     /// Run a BOSH Backup and Restore script
+    #[command(hide = true)]
     Bbr { script: BbrScript },
 }
 
 pub fn main() -> ExitCode {
+    // Errors name the program that the operator ran.
+    let is_operator = Args::try_parse().is_ok_and(|args| matches!(args.command, Some(BackupSubcommand::Operator(_))));
     cli::run_daemon_main(
-        "galera-backup",
+        if is_operator { "galera-ctl" } else { "galera-backup" },
         |arguments: &Args| &arguments.daemon,
         |arguments| match run(arguments) {
             // pre-stop must succeed, or an invalid property would block the deployment that fixes it.
@@ -145,32 +109,12 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         return daemon.stop(STOP_TIMEOUT).map(|()| ProgramExit::Done);
     }
     let context = prepare_context(arguments, config, member)?;
-    if arguments.only_reads_backups() && context.config.s3.is_none() && arguments.from_deployment.is_none() {
+    if arguments.only_reads_backups() && context.config.s3.is_none() && arguments.source.from_deployment.is_none() {
         list_and_remove::warn_about_backups_on_other_members(&context)?;
     }
     match &arguments.command {
         None => create::run_backup_errand(&context),
-        Some(BackupSubcommand::Take) => create::create_backup_and_prune(&context),
-        Some(BackupSubcommand::List) => list_and_remove::list_backups(&context),
-        Some(BackupSubcommand::Transactions { backup, since }) => {
-            list_and_remove::list_transactions(&context, backup.as_deref(), *since)
-        }
-        Some(BackupSubcommand::Verify { errand: true, .. }) => verify::run_verify_errand(&context),
-        Some(BackupSubcommand::Verify { backup, .. }) => verify::verify_backup_locally(&context, backup.as_deref()),
-        Some(BackupSubcommand::Restore(restore)) => {
-            let identity = arguments.identity.iter().map(|file| format!("--identity {}", file.display()));
-            restore.run(
-                &context,
-                &identity
-                    .chain(arguments.from_deployment.iter().map(|deployment| format!("--from-deployment {deployment}")))
-                    .collect::<Vec<_>>(),
-            )
-        }
-        Some(BackupSubcommand::Dump { target, database, table }) => {
-            extract::dump_tables(&context, target, database, table)
-        }
-        Some(BackupSubcommand::Unpack(target)) => extract::extract_datadir(&context, target),
-        Some(BackupSubcommand::Remove { backup }) => list_and_remove::remove_backup(&context, backup),
+        Some(BackupSubcommand::Operator(command)) => run_operator_command(&context, command, &arguments.source),
         Some(BackupSubcommand::Daemon) if *detach => daemon.spawn_detached().map(|()| ProgramExit::Done),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
         Some(BackupSubcommand::PreStop) => Ok(context.wait_for_backup_or_restore()),
@@ -178,16 +122,40 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
 }
 
+fn run_operator_command(
+    context: &BackupContext,
+    command: &BackupCommand,
+    source: &BackupSourceArgs,
+) -> Result<ProgramExit> {
+    match command {
+        BackupCommand::Take => create::create_backup_and_prune(context),
+        BackupCommand::List { json } => list_and_remove::list_backups(context, *json),
+        BackupCommand::Transactions { backup, since, json } => {
+            list_and_remove::list_transactions(context, backup.as_deref(), *since, *json)
+        }
+        BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
+        BackupCommand::Verify { backup, .. } => verify::verify_backup_locally(context, backup.as_deref()),
+        BackupCommand::Restore(args) => {
+            let identity = source.identity.iter().map(|file| format!("--identity {}", file.display()));
+            let deployment = source.from_deployment.iter().map(|name| format!("--from-deployment {name}"));
+            restore::run_restore(context, args, &identity.chain(deployment).collect::<Vec<_>>())
+        }
+        BackupCommand::Dump { target, database, table } => extract::dump_tables(context, target, database, table),
+        BackupCommand::Unpack(target) => extract::extract_datadir(context, target),
+        BackupCommand::Remove { backup } => list_and_remove::remove_backup(context, backup),
+    }
+}
+
 /// Reads the files that need root, creates the job's directories, and drops root privileges.
 fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberConfig) -> Result<BackupContext> {
     let read = |file: &PathBuf| std::fs::read_to_string(file).map_err(|e| ConfigError::new(format!("--identity: {e}")));
-    let given = arguments.identity.as_ref().map(read).transpose()?;
+    let given = arguments.source.identity.as_ref().map(read).transpose()?;
     let keys =
         EncryptionKeys::new(&config.recipients, given.as_deref().or(config.identity.as_ref().map(Secret::reveal)));
     let keys = keys.map_err(|e| ConfigError::new(e.to_string()))?;
     let (user, mut artifact) = (&member.mariadb.user, None);
     let mut work_dir = PathBuf::from("/");
-    match (&arguments.command, &arguments.from_deployment) {
+    match (&arguments.command, &arguments.source.from_deployment) {
         (_, deployment) if arguments.only_reads_backups() => {
             config.deployment = deployment.clone().unwrap_or(config.deployment);
         }
@@ -201,7 +169,7 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
             // Use a relative path, because only root may traverse the parent directories.
             artifact = Some(Path::new("."));
         }
-        (None | Some(BackupSubcommand::Take | BackupSubcommand::Daemon), _)
+        (None | Some(BackupSubcommand::Operator(BackupCommand::Take) | BackupSubcommand::Daemon), _)
             if config.s3.is_none() && startup_setup::ensure_disk_mounted(&config.mounted_at).is_ok() =>
         {
             startup_setup::create_dir_for_user(user, &config.directory.join(&config.deployment));

@@ -15,6 +15,7 @@ use galera::binlog::LOCAL_GTID_DOMAIN_ID;
 use galera::mariabackup_log::{self, MariabackupSummary};
 use galera::timestamp::Timestamp;
 use host::datadir_and_galera_files::DataDir;
+use host::progress_meter::{ProgressMeter, describe_transfer};
 use host::sql::{self, LossyUtf8Column};
 use host::sst_compress_and_repair::{self, TruncatedStream};
 use host::state_store::StateStore;
@@ -266,6 +267,8 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
         limit_mib_per_sec: context.config.speed_limit,
         next_read_at: Instant::now(),
     };
+    let copied = Arc::clone(&bytes_read);
+    let _meter = ProgressMeter::start(move || describe_transfer("Copying", copied.load(Ordering::Relaxed), expected));
     let repository = context.repository.clone();
     let key = data_object_key(name, repository.keys.is_encryption_enabled());
     let store = move || {

@@ -1,6 +1,7 @@
 //! Extracts an SQL dump or a data directory from a backup, without changing the cluster.
 
 use anyhow::{Result, ensure};
+use host::backup_args::RestorePointArgs;
 use host::files::{rename_durably, sync_filesystem};
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
@@ -10,7 +11,7 @@ use crate::binlog_replay::replay_binlogs;
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::KillOnDropChild;
 use crate::output::{format_restore_point, print_wrapped};
-use crate::restore_point::{RestorePoint, RestorePointArgs};
+use crate::restore_point::RestorePoint;
 use crate::scratch_server::ScratchServer;
 use crate::unpack_and_prepare::{PreparedDatadir, prepare_datadir};
 
@@ -36,7 +37,7 @@ pub fn dump_tables(
     database: &str,
     tables: &[String],
 ) -> Result<ProgramExit> {
-    let point = args.resolve(&context.repository)?;
+    let point = RestorePoint::from_args(&context.repository, args)?;
     context.run_exclusively(BackupTask::Restore, || {
         let data = unpack_and_replay_to_restore_point(context, &point)?;
         print_extract_source(&point);
@@ -55,8 +56,10 @@ pub fn dump_tables(
 
 /// Unpacks a backup into a new data directory next to the member's, for use by a replica or another server.
 pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Result<ProgramExit> {
-    let (point, destination) =
-        (args.resolve(&context.repository)?, context.member.mariadb.data_dir.with_extension("unpacked"));
+    let (point, destination) = (
+        RestorePoint::from_args(&context.repository, args)?,
+        context.member.mariadb.data_dir.with_extension("unpacked"),
+    );
     ensure!(!destination.exists(), "{} exists already", destination.display());
     context.run_exclusively(BackupTask::Restore, || {
         let data = unpack_and_replay_to_restore_point(context, &point)?;

@@ -10,8 +10,10 @@ use protocol::backup::restore_rules::current_state_uuid_candidates;
 use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
+use serde_json::json;
 
 use crate::context_and_task_lock::BackupContext;
+use crate::output::json::{backup_to_json, transaction_to_json};
 use crate::output::{print_backup_removed, print_wrapped, render_backup_entry};
 use crate::restore_point::{RestorePoint, select_backup};
 use crate::rules::recovery_target::RecoveryTarget;
@@ -37,18 +39,26 @@ pub(crate) fn warn_about_backups_on_other_members(context: &BackupContext) -> Re
 }
 
 /// Prints all backups in the repository, newest first.
-pub fn list_backups(context: &BackupContext) -> Result<ProgramExit> {
+pub fn list_backups(context: &BackupContext, json: bool) -> Result<ProgramExit> {
     let (inventory, segments) = (context.repository.inventory()?, context.repository.list_segments(None)?);
+    let last_archived = |stored: &StoredBackup| {
+        Some(segments_to_replay(stored.manifest.chain_position.as_ref()?, &segments).last()?.last)
+    };
+    if json {
+        let backups: Vec<_> =
+            inventory.backups.iter().rev().map(|stored| backup_to_json(stored, last_archived(stored))).collect();
+        let repository = context.repository.to_string();
+        print_line!(
+            "{:#}",
+            json!({ "repository": repository, "backups": backups, "unreadable": inventory.unreadable })
+        );
+        return Ok(ProgramExit::Done);
+    }
     print_wrapped(&format!("Backups in {}: {}. Times are in UTC.", context.repository, inventory.backups.len()));
     let current_uuids =
         current_state_uuid_candidates(context.poll_members().iter().filter_map(PeerStatus::observation));
     for stored in inventory.backups.iter().rev() {
-        let last_archived = stored
-            .manifest
-            .chain_position
-            .as_ref()
-            .and_then(|point| Some(segments_to_replay(point, &segments).last()?.last));
-        print_line!("\n{}", render_backup_entry(stored, last_archived, &current_uuids));
+        print_line!("\n{}", render_backup_entry(stored, last_archived(stored), &current_uuids));
     }
     for name in &inventory.unreadable {
         print_line!("");
@@ -65,17 +75,20 @@ pub fn list_transactions(
     context: &BackupContext,
     backup: Option<&str>,
     since: Option<Timestamp>,
+    json: bool,
 ) -> Result<ProgramExit> {
     let stored = select_backup(
         &context.repository,
         backup,
         since.map_or(RecoveryTarget::EndOfLogs, |since| RecoveryTarget::Time(Timestamp(since.0.saturating_sub(1)))),
     )?;
-    print_wrapped(&format!("Transactions after backup {}. Times are in UTC.", stored.manifest.name));
+    // With `--json`, stdout holds only the transactions.
+    let print_note = |note: &str| if json { eprintln!("{note}") } else { print_wrapped(note) };
+    print_note(&format!("Transactions after backup {}. Times are in UTC.", stored.manifest.name));
     let RestorePoint { stored, replay, .. } =
         RestorePoint::resolve(&context.repository, stored, RecoveryTarget::EndOfLogs, |entry| {
             if Some(entry.time) >= since {
-                print_line!("{entry}");
+                print_line!("{}", if json { transaction_to_json(entry).to_string() } else { entry.to_string() });
             }
         })?;
     let chain_of = |entry: &StoredBackup| entry.manifest.chain_position.as_ref().map(|point| point.chain.clone());
@@ -84,7 +97,7 @@ pub fn list_transactions(
         entry.manifest.sequence_number > stored.manifest.sequence_number && chain_of(entry) != chain_of(&stored)
     });
     let end = replay.last_applied.map_or(stored.manifest.finished_at, |last| last.time);
-    print_wrapped(&match next {
+    print_note(&match next {
         None => format!("These binlogs end at {end}. Nothing later has been archived yet."),
         Some(next) => format!(
             "These binlogs end at {end}, followed by a restore or a gap. To list later transactions: \

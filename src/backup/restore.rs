@@ -4,7 +4,7 @@
 //! the members stopped; see [`node::coordinator::from_backup`].
 
 use anyhow::Result;
-use clap::Args;
+use host::backup_args::RestoreArgs;
 use host::datadir_and_galera_files::DataDir;
 use host::files::sync_filesystem;
 use host::print_line;
@@ -19,55 +19,33 @@ use crate::context_and_task_lock::BackupContext;
 use crate::extract::unpack_and_replay_to_restore_point;
 use crate::output::print_wrapped;
 use crate::output::restore_preview::{RestorePreview, restore_proof_text};
-use crate::restore_point::{RestorePoint, RestorePointArgs};
+use crate::restore_point::{RestorePoint, recovery_target};
 use crate::scratch_server::assign_new_state_uuid;
 use crate::unpack_and_prepare::ensure_same_release_series;
 
-/// Arguments of `galera-backup restore`: the restore point and the operator's confirmations.
-#[derive(Debug, Clone, Args)]
-pub struct RestoreArgs {
-    #[command(flatten)]
-    restore_point: RestorePointArgs,
-    /// Confirm the restore, which discards all newer data, by giving the cluster's name
-    #[arg(long, value_name = "CLUSTER", requires = "backup")]
-    discard_newer_data: Option<String>,
-    /// Allow the restore to stop members that are serving clients
-    #[arg(long)]
-    stop_the_cluster: bool,
-    /// Restore without this unreachable or removed member; repeat for each one
-    #[arg(long, value_name = "INSTANCE")]
-    accept_missing: Vec<String>,
-}
-
-impl RestoreArgs {
-    /// Prints the restore plan, and runs it if the operator has confirmed. Otherwise prints the command that confirms
-    /// it, including the global arguments in `options`.
-    pub fn run(&self, context: &BackupContext, options: &[String]) -> Result<ProgramExit> {
-        let (point, peers, cluster) =
-            (self.restore_point.resolve(&context.repository)?, context.poll_members(), &context.member.cluster.name);
-        ensure_same_release_series(context, &point.stored.manifest)?;
-        let plan = RestorePreview {
-            cluster,
-            local_member: &context.member.instance,
-            backup: &point.stored,
-            replay: &point.replay,
-            peers: &peers,
-        };
-        print_line!("{plan}\n");
-        match &self.discard_newer_data {
-            None => {
-                print_line!("{}", plan.render_confirm_command(self.restore_point.target(), options));
-                Ok(ProgramExit::Done)
-            }
-            Some(given) if given != cluster => Ok(print_refusal(&format!("this is cluster {cluster}, not {given}"))),
-            Some(_) => {
-                let accept_missing = self.accept_missing.clone();
-                restore_cluster(
-                    context,
-                    &point,
-                    &RestoreConsent { stop_cluster: self.stop_the_cluster, accept_missing },
-                )
-            }
+/// Prints the restore plan, and runs it if the operator has confirmed. Otherwise prints the command that confirms it,
+/// including the global arguments in `options`.
+pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[String]) -> Result<ProgramExit> {
+    let point = RestorePoint::from_args(&context.repository, &args.restore_point)?;
+    let (peers, cluster) = (context.poll_members(), &context.member.cluster.name);
+    ensure_same_release_series(context, &point.stored.manifest)?;
+    let plan = RestorePreview {
+        cluster,
+        local_member: &context.member.instance,
+        backup: &point.stored,
+        replay: &point.replay,
+        peers: &peers,
+    };
+    print_line!("{plan}\n");
+    match &args.confirm_data_loss {
+        None => {
+            print_line!("{}", plan.render_confirm_command(recovery_target(&args.restore_point), options));
+            Ok(ProgramExit::Done)
+        }
+        Some(given) if given != cluster => Ok(print_refusal(&format!("this is cluster {cluster}, not {given}"))),
+        Some(_) => {
+            let accept_missing = args.accept_missing.clone();
+            restore_cluster(context, &point, &RestoreConsent { stop_cluster: args.stop_the_cluster, accept_missing })
         }
     }
 }

@@ -1,52 +1,22 @@
 //! Resolves an operator's recovery target to a backup and the binlog segments that lead from it to the target.
 
 use anyhow::{Context, Result, anyhow, bail};
-use clap::Args;
-use galera::binlog::{BinlogCommitId, BinlogEventRole, BinlogTransaction, Gtid};
-use galera::timestamp::Timestamp;
-use host::cli;
+use galera::binlog::{BinlogCommitId, BinlogEventRole, BinlogTransaction};
+use host::backup_args::RestorePointArgs;
 use protocol::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use protocol::backup::manifest_and_retention::StoredBackup;
 use protocol::terminal_text::wrap_indented;
 
 use crate::binlog_reader::BinlogReader;
 use crate::repository::{BackupRepository, segment_object_key};
-use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable};
+use crate::rules::recovery_target::{
+    RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable, earliest_recovery_time,
+};
 
-/// Command-line arguments that select a backup and a recovery target.
-#[derive(Debug, Clone, Default, Args)]
-pub struct RestorePointArgs {
-    /// Name of the backup; defaults to the newest one that can reach the recovery target
-    pub backup: Option<String>,
-    /// Apply binlogs up to and including this second; accepts an RFC 3339 offset such as +02:00, and defaults to UTC
-    #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp, group = "target")]
-    to_time: Option<Timestamp>,
-    /// Apply binlogs up to and including this transaction
-    #[arg(long, value_name = "GTID", group = "target")]
-    to_gtid: Option<Gtid>,
-    /// Apply binlogs up to, but not including, this transaction
-    #[arg(long, value_name = "GTID", group = "target")]
-    before_gtid: Option<Gtid>,
-    /// Apply all archived binlogs
-    #[arg(long, group = "target")]
-    to_end: bool,
-}
-
-impl RestorePointArgs {
-    pub(crate) fn target(&self) -> RecoveryTarget {
-        let named = self.to_time.map(RecoveryTarget::Time).or(self.to_gtid.map(RecoveryTarget::Gtid));
-        let otherwise = if self.to_end { RecoveryTarget::EndOfLogs } else { RecoveryTarget::Backup };
-        named.or(self.before_gtid.map(RecoveryTarget::BeforeGtid)).unwrap_or(otherwise)
-    }
-
-    pub(crate) fn resolve(&self, repository: &BackupRepository) -> Result<RestorePoint> {
-        RestorePoint::resolve(
-            repository,
-            select_backup(repository, self.backup.as_deref(), self.target())?,
-            self.target(),
-            |_| (),
-        )
-    }
+pub(crate) fn recovery_target(args: &RestorePointArgs) -> RecoveryTarget {
+    let named = args.to_time.map(RecoveryTarget::Time).or(args.to_gtid.map(RecoveryTarget::Gtid));
+    let otherwise = if args.to_end { RecoveryTarget::EndOfLogs } else { RecoveryTarget::Backup };
+    named.or(args.before_gtid.map(RecoveryTarget::BeforeGtid)).unwrap_or(otherwise)
 }
 
 /// Returns the backup called `name`, or without a name the best backup for `target`. If no backup can reach the target,
@@ -83,6 +53,18 @@ pub(crate) struct RestorePoint {
 }
 
 impl RestorePoint {
+    /// Selects the backup and plans the replay that the operator's arguments ask for.
+    pub fn from_args(repository: &BackupRepository, args: &RestorePointArgs) -> Result<RestorePoint> {
+        if let Some(time) = args.to_time
+            && let Some(earliest) = earliest_recovery_time(&repository.inventory()?.backups)
+            && time < earliest
+        {
+            bail!("cannot restore to {time} UTC. The earliest recovery point is {earliest} UTC");
+        }
+        let target = recovery_target(args);
+        RestorePoint::resolve(repository, select_backup(repository, args.backup.as_deref(), target)?, target, |_| ())
+    }
+
     /// Reads the archived binlogs up to `target` and plans the replay. Calls `on_transaction` for each transaction that
     /// will be applied. Fails if the target cannot be reached from the backup.
     pub fn resolve(

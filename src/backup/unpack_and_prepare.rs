@@ -6,12 +6,15 @@ use std::io::{Read, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result, bail, ensure};
 use galera::mariabackup_log::{MariabackupSummary, parse_summary};
 use host::datadir_and_galera_files::RESTORE_DIR_SUFFIX;
 use host::mariadbd::{self, CancellableJobProgress, wait_with_stall_timeout};
 use host::observe::free_disk_bytes;
+use host::progress_meter::{ProgressMeter, describe_transfer};
 use protocol::backup::manifest_and_retention::BackupManifest;
 use protocol::backup::restore_rules::disk_bytes_for_restore;
 
@@ -122,6 +125,9 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
     )?;
     let mut stream = unpacker.0.stdin.take().context("could not open the input of mbstream")?;
     enlarge_pipe_buffer(&stream);
+    let (bytes_read, total) = (Arc::new(AtomicU64::new(0)), backup.data_bytes);
+    let unpacked = Arc::clone(&bytes_read);
+    let _meter = ProgressMeter::start(move || describe_transfer("Unpacking", unpacked.load(Ordering::Relaxed), total));
     context.repository.read_object(&data_object_key_from_manifest(backup), Some(&backup.sha256), move |reader| {
         loop {
             let mut chunk = Vec::with_capacity(CHUNK_BYTES);
@@ -129,6 +135,7 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
                 return Ok(());
             }
             ensure_disk_reserve(destination)?;
+            bytes_read.fetch_add(chunk.len() as u64, Ordering::Relaxed);
             let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("could not write to mbstream");
             stream = run_with_stall_timeout("mbstream", stall_timeout, || 0, write_chunk)?;
         }
@@ -140,6 +147,7 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
 }
 
 fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, data: &Path) -> Result<()> {
+    let _meter = ProgressMeter::for_activity("Applying the redo log");
     let (log, log_path) = context.create_tool_log("mariadb-backup-prepare")?;
     let mut child = KillOnDropChild::spawn(
         context

@@ -1,9 +1,12 @@
 //! Verifies a backup: restores it into a staging directory, checks every table, and applies its archived binlogs.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use host::clock;
+use host::progress_meter::ProgressMeter;
 use host::sql::LossyUtf8Column;
 use mysql::Conn;
 use mysql::prelude::Queryable;
@@ -99,7 +102,11 @@ fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
         )
         .context("could not list the tables")?;
     let mut problems = Vec::new();
+    let (checked, total) = (Arc::new(AtomicUsize::new(0)), tables.len());
+    let shown = Arc::clone(&checked);
+    let _meter = ProgressMeter::start(move || format!("Checking table {} of {total}", shown.load(Ordering::Relaxed)));
     for check in &tables {
+        checked.fetch_add(1, Ordering::Relaxed);
         let statement = format!("EXECUTE IMMEDIATE _utf8mb4 X'{check}'");
         let rows: Vec<(LossyUtf8Column, String, String, LossyUtf8Column)> =
             server.query(statement).context("could not check a table")?;

@@ -10,6 +10,7 @@ use clap::{Args, Parser};
 use galera::timestamp::Timestamp;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
+use protocol::types::cluster_topology::{ClusterTopology, Member, join_names};
 
 use crate::config::ConfigError;
 use crate::daemon::Daemon;
@@ -100,6 +101,20 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     Timestamp::parse(text)
         .ok_or_else(|| "expected a time such as 2026-11-21T08:30 (UTC) or 2026-11-21T10:30:00+02:00".into())
+}
+
+/// Resolves a `MEMBER` argument. The error lists the members.
+pub fn find_member<'a>(cluster: &'a ClusterTopology, name: &str) -> Result<&'a Member, ConfigError> {
+    cluster.member(name).ok_or_else(|| {
+        let members = join_names(cluster.members.iter().map(|member| member.name.as_str()));
+        ConfigError::new(format!("{name} is not a member; members are {members}"))
+    })
+}
+
+/// Formats the examples at the end of a help text, each a description and a command line.
+pub fn examples(examples: &[(&str, &str)]) -> String {
+    let blocks: Vec<String> = examples.iter().map(|(purpose, command)| format!("  # {purpose}\n  {command}")).collect();
+    format!("Examples:\n{}", blocks.join("\n\n"))
 }
 
 /// Converts a program's result to its exit code. An error is printed to stderr with its causes.

@@ -12,6 +12,7 @@
 
 pub mod admin_port;
 pub mod agent_api;
+pub mod backup_args;
 pub mod backup_status_file;
 pub mod bosh_delete_intent;
 pub mod cert_reload;
@@ -39,6 +40,7 @@ pub mod operator_hooks;
 pub mod option_check;
 pub mod ports;
 pub mod processes;
+pub mod progress_meter;
 pub mod random;
 pub mod rotation_and_idle_sessions;
 pub mod safe_path;

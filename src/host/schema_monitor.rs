@@ -12,7 +12,8 @@ use crate::config::MariaDbConfig;
 use crate::datadir_and_galera_files::DataDir;
 use crate::{log, sql, unsupported_tables};
 
-const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
+/// Shortest time between two scans of an agent, and the usual one unless there are thousands of tables.
+pub const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
 /// The scan interval is this factor times the shorter of the last two scan durations. A single slow scan may only have
 /// hit a stall.
 const INTERVAL_TO_DURATION_RATIO: u32 = 50;
@@ -84,6 +85,13 @@ impl SchemaChecksumMonitor {
         }
         last_scan.as_ref().map(|(schema, _)| schema.clone())
     }
+}
+
+/// Returns the local server's current [`SchemaSummary::fingerprint`].
+pub fn query_schema_fingerprint(server: &MariaDbConfig) -> mysql::Result<Option<String>> {
+    let mut connection = sql::connect_for_long_statements(&server.socket, &server.admin_user)?;
+    let row: Option<(String, String)> = connection.query_first(SCHEMA_CHECKSUM_QUERY)?;
+    Ok(row.map(|(_version, checksum)| checksum))
 }
 
 /// Computes the schema summary, or reuses `previous` if no `.frm` file has changed. Returns `None` during a DDL or

@@ -134,7 +134,7 @@ pub fn drop_privileges(name: &str) -> Result<()> {
         return Ok(());
     }
     if !Uid::effective().is_root() {
-        bail!("this program must be run as {name} or as root");
+        bail!("this program must be run as {name} or as root; use sudo");
     }
     let name = std::ffi::CString::new(wanted.name.as_str()).context("the user name contains a NUL byte")?;
     nix::unistd::initgroups(&name, wanted.gid)

@@ -70,7 +70,7 @@ pub fn deliver_abandon_request(world: &mut SimWorld) {
     }
 }
 
-/// Runs `galera-ctl restore` on member `i`, accepting all unreachable members as missing.
+/// Runs `galera-ctl backup restore` on member `i`, accepting all unreachable members as missing.
 ///
 /// Fencing and stopping the members is a single step, because it uses the same requests as a recovery. Installing the
 /// backup can be interrupted, and the bootstrap that follows uses an ordinary coordinator.

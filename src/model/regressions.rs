@@ -288,7 +288,7 @@ fn force_is_not_advised_beside_unresponsive_server() {
             BootstrapPlan::Wait(reason) => reason.to_string(),
             other => panic!("{case}: {other:?}"),
         };
-        assert!(!message.contains("--node"), "{case}: {message}");
+        assert!(!message.contains("galera-ctl bootstrap mysql/"), "{case}: {message}");
     });
 }
 

@@ -1,7 +1,22 @@
-//! Shell commands that messages suggest to the operator.
+//! Shell commands that messages suggest to the operator. `galera-ctl` is on the `PATH` of every VM, and needs root.
 
-/// The command that an operator runs on a member to abandon its data and rejoin the cluster.
-pub const ABANDON_DATA_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin --abandon-data";
+/// Bootstraps the cluster. Followed by a `ForcedBootstrap`, it forces the bootstrap.
+pub const BOOTSTRAP_COMMAND: &str = "galera-ctl bootstrap";
+
+/// Shows how a member that refuses to join can rejoin, and which data that would discard.
+pub const REJOIN_COMMAND: &str = "galera-ctl rejoin";
+
+/// Abandons a member's data, so that the member rejoins by SST.
+pub const ABANDON_DATA_COMMAND: &str = "galera-ctl rejoin --abandon-data";
+
+/// Opens the SQL client on the local member.
+pub const SQL_CLIENT_COMMAND: &str = "galera-ctl sql";
+
+/// Manages backups, given a subcommand.
+pub const BACKUP_COMMAND: &str = "galera-ctl backup";
+
+/// Manages maintenance mode, given a subcommand.
+pub const MAINTENANCE_COMMAND: &str = "galera-ctl maintenance";
 
 /// A shell command suggested to the operator, and the VM on which to run it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,18 +25,6 @@ pub struct ShellCommand {
     pub member: Option<String>,
     pub command_line: String,
 }
-
-/// The command that shows how a member that refuses to join can rejoin, and which data that would discard.
-pub const REJOIN_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin";
-
-/// The SQL client for root on a member's VM.
-pub const SQL_CLIENT_COMMAND: &str = "/var/vcap/packages/mariadb/bin/mariadb -S /var/vcap/sys/run/mariadb/mysqld.sock";
-
-/// The path at which an operator runs the backup tool on a VM.
-pub const BACKUP_COMMAND: &str = "/var/vcap/jobs/backup/bin/run";
-
-/// The command that turns maintenance mode on or off, given a subcommand.
-pub const MAINTENANCE_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance";
 
 /// Returns the command that runs `errand` on `instance`, which must be running. Without `--instance`, the director
 /// contacts every instance of the deployment, and fails if one is stopped or its VM is gone.

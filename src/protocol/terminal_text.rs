@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn quoted_command_is_never_wrapped() {
         let force =
-            "`/var/vcap/jobs/bootstrap/bin/run --node mysql/1 --accept-missing mysql/0 --accept-missing mysql/2`.";
+            "`galera-ctl bootstrap mysql/1 --new-state-uuid --accept-missing mysql/0 --accept-missing mysql/2`.";
         for command in [force, "`monit start mariadb`"] {
             for before in 0..78 {
                 let text = wrap_indented("  ", &format!("{} {command} Then more.", "x".repeat(before)));

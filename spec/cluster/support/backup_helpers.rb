@@ -6,9 +6,9 @@ require_relative 'cluster_helpers'
 # Helpers for specs of the backup job.
 module BackupHelpers
   OPS = (ClusterSpec::SMALL + ClusterSpec::RSYNC + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')]).freeze
-  RUN = '/var/vcap/jobs/backup/bin/run'
+  RUN = 'galera-ctl backup'
 
-  def backup(instance, *args, **options) = lab.exec(instance, RUN, *args, limit: 240, **options)
+  def backup(instance, *args, **options) = lab.exec(instance, *RUN.split, *args, limit: 240, **options)
   def expect_success(result) = result.tap { expect(result.status).to eq(0), result.to_s }
   def error_text(result) = result.err.split.join(' ')
   def status_and_error(result) = [result.status, error_text(result)]
@@ -21,7 +21,7 @@ module BackupHelpers
   def extra_store_entries(instance) = Dir.children(lab.vm(instance).vcap('store/mariadb')) - %w[data galera]
 
   # Returns the arguments of the command printed at the end of a restore plan.
-  def command_from_plan(plan) = expect_success(plan).out[/#{RUN} (.*)/mo, 1].gsub("\\\n", '').shellsplit
+  def command_from_plan(plan) = expect_success(plan).out[/^  #{RUN} (restore .*)/mo, 1].gsub("\\\n", '').shellsplit
 
   def expect_ledger(expected)
     wait_healthy

@@ -1,19 +1,21 @@
 //! `galera-ctl`: the operator's command-line tool. The subcommands are implemented in [`crate::ctl`].
 
-use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::{Parser, Subcommand};
-use host::child_command::own_program_command;
-use host::cli;
-use host::config::{MemberConfig, galera_ctl_yml};
+use host::cli::{self, examples};
+use host::config::{ConfigError, MemberConfig, galera_ctl_yml};
 use host::startup_setup::{self, PathsToPrepare};
 use nix::unistd::Uid;
 use protocol::exit_codes::ProgramExit;
-use protocol::shell_commands;
 
+use crate::ctl::backup::BackupArgs;
+use crate::ctl::bootstrap::BootstrapArgs;
 use crate::ctl::events::EventsArgs;
 use crate::ctl::forecast::ForecastArgs;
 use crate::ctl::maintenance::MaintenanceArgs;
@@ -21,68 +23,154 @@ use crate::ctl::rejoin::RejoinArgs;
 use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
 use crate::ctl::rolling::schema::SchemaSubcommand;
+use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
-use crate::ctl::switchover_and_rotation::{MemberSubcommand, WriterSubcommand};
+use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};
 use crate::ctl::timeline::TimelineArgs;
-use crate::ctl::{local_status, upgrade_check};
+use crate::ctl::{JsonArgs, local_status, upgrade_check, vm_checks};
 
-/// Inspects a MariaDB Galera cluster and runs operations that need an operator's decision.
+const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
+
+/// Inspect and manage a MariaDB Galera cluster
 ///
-/// Exit codes: 0 done (`status` and `diagnose`: healthy); 1 failed; 2 invalid arguments or configuration; 3 refused,
-/// nothing was changed. `status` and `diagnose` also use: 10 degraded; 11 down but recoverable; 12 down and needs an
-/// operator; 13 no agent reachable.
+/// Run galera-ctl as root on the VM of any member. A MEMBER is written as its BOSH instance group and index, such as
+/// mysql/1.
+///
+/// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration; 3 refused, nothing was changed.
 #[derive(Parser)]
-#[command(version)]
+#[command(name = "galera-ctl", version, after_help = examples(&[
+    ("Check the cluster", "galera-ctl status"),
+    ("Show the options and examples of a command", "galera-ctl backup restore --help"),
+]))]
 pub struct Args {
-    /// Path to this member's member.yml, or to a standalone galera-ctl.yml that only lists the members
-    #[arg(long, value_name = "FILE", default_value = "/var/vcap/jobs/mariadb/config/member.yml")]
-    config: PathBuf,
+    /// Use this member.yml or galera-ctl.yml; not needed on a member's VM
+    #[arg(long, value_name = "FILE", global = true, display_order = 99)]
+    config: Option<PathBuf>,
     #[command(subcommand)]
     command: CtlSubcommand,
 }
 
 #[derive(Subcommand)]
 enum CtlSubcommand {
-    /// Show a table of all members and a short diagnosis
+    /// Show the health of the cluster and of each member
+    ///
+    /// Exit codes: 0 healthy; 10 degraded; 11 down but recoverable; 12 down and needs an operator; 13 no agent is
+    /// reachable.
+    #[command(after_help = examples(&[
+        ("Check the cluster", "galera-ctl status"),
+        ("Refresh every 2 seconds", "galera-ctl status --watch 2"),
+    ]))]
     Status(StatusArgs),
-    /// Show the full diagnosis: the problem, its duration, the most advanced member, and what to do and avoid
+    /// Explain the cluster's state in detail, with the evidence
+    ///
+    /// The exit codes are the same as those of `galera-ctl status`.
+    #[command(after_help = examples(&[
+        ("Find out why the cluster is unhealthy", "galera-ctl diagnose"),
+        ("Save the diagnosis for a script", "galera-ctl diagnose --json > diagnosis.json"),
+    ]))]
     Diagnose(StatusArgs),
-    /// Predict the effect of losing a VM, a disk, an AZ, the network or all power; changes nothing
-    Forecast(ForecastArgs),
-    /// Print this member's last seqno, or -1 if it is unknown
-    Seqno,
-    /// Print this member's state: bootstrapping, running, initiating, locked or stopped
-    State,
-    /// Exit 0 if this member can take clients, otherwise print the reason and exit 1; used by BOSH DNS
-    Healthy,
-    /// Rejoin a diverged member by abandoning its data for an SST; without options, only shows what would be lost
-    Rejoin(RejoinArgs),
-    /// Restore the whole cluster to a backup or a point in time; needs the backup job on this VM
-    #[command(disable_help_flag = true)]
-    Restore {
-        #[arg(allow_hyphen_values = true)]
-        args: Vec<String>,
-    },
-    Maintenance(MaintenanceArgs),
-    /// Take this member out of client rotation, or put it back
-    #[command(subcommand)]
-    Member(MemberSubcommand),
-    /// Switch the proxies' writer to another member
-    #[command(subcommand)]
-    Writer(WriterSubcommand),
-    /// Restart mariadbd on all members, one at a time; aborts if a safety check fails
+    /// Open an SQL session on this member as the administrator
+    #[command(after_help = examples(&[
+        ("Open an interactive session", "galera-ctl sql"),
+        ("Run one statement in the database shop", "galera-ctl sql -e 'SHOW TABLES' shop"),
+        ("Load a dump", "galera-ctl sql shop < orders.sql"),
+    ]))]
+    Sql(SqlArgs),
+    /// Make another member the writer
+    ///
+    /// The proxies send new connections to the new writer. Running transactions get time to finish, and then their
+    /// connections are closed.
+    #[command(after_help = examples(&[
+        ("Make mysql/1 the writer", "galera-ctl switchover mysql/1"),
+        ("Give running transactions a minute", "galera-ctl switchover mysql/1 --wait 1m"),
+    ]))]
+    Switchover(SwitchoverArgs),
+    /// Restart MariaDB on one member, or on all members in turn
+    ///
+    /// Each member's clients move to another member first. The writer is restarted last. The command stops if a member
+    /// is unhealthy.
+    #[command(after_help = examples(&[
+        ("Restart all members", "galera-ctl restart"),
+        ("Restart one member", "galera-ctl restart mysql/1"),
+    ]))]
     Restart(RollingRestartArgs),
-    /// Run a rolling schema upgrade (RSU), one member at a time
-    #[command(subcommand)]
+    /// Take this member out of client rotation, or put it back
+    #[command(subcommand, after_help = examples(&[("Keep clients away from this member", "galera-ctl member out")]))]
+    Member(MemberSubcommand),
+    /// Pause or resume automatic starts and recovery
+    ///
+    /// In maintenance mode, MariaDB is never started, restarted, recovered or bootstrapped automatically. Running
+    /// servers keep running, and BOSH can still stop them.
+    #[command(after_help = examples(&[
+        ("Pause automatic recovery", "galera-ctl maintenance on --reason 'network change'"),
+        ("Resume it", "galera-ctl maintenance off"),
+    ]))]
+    Maintenance(MaintenanceArgs),
+    /// Change a table on one member at a time (RSU)
+    #[command(subcommand, after_help = examples(&[(
+        "Add an index on this member",
+        "galera-ctl schema change --compatible \\\n    'CREATE INDEX by_date ON shop.orders (created_at)'",
+    )]))]
     Schema(SchemaSubcommand),
-    /// Check for blockers to upgrading MariaDB 10.11 to 11.8; exits 3 if there are any, and changes nothing
-    UpgradeCheck,
-    /// Collect an incident report from all reachable members; changes nothing
-    Report(ReportArgs),
-    /// Build an event timeline from a directory of logs; needs no cluster or configuration
-    Timeline(TimelineArgs),
-    /// Show the events in this member's journals, such as starts, crashes and diagnosis changes
+    /// Take, list, verify and restore backups
+    ///
+    /// These commands need the backup job on this VM.
+    #[command(after_help = examples(&[
+        ("List the backups", "galera-ctl backup list"),
+        ("Show the plan for a point-in-time restore", "galera-ctl backup restore --to-time 2026-11-21T14:00"),
+    ]))]
+    Backup(BackupArgs),
+    /// Start a cluster that has no primary component
+    ///
+    /// Collects every member's position, bootstraps the most advanced member, and joins the others. Does nothing on a
+    /// healthy cluster, and is safe to run again.
+    ///
+    /// If transactions could be lost, the command refuses and prints the arguments that force the bootstrap. A forced
+    /// bootstrap exits with 0 when all members that you did not exclude have joined.
+    #[command(after_help = examples(&[
+        ("Show what a bootstrap would do", "galera-ctl bootstrap --dry-run"),
+        ("Start from mysql/0 after mysql/2 was lost", "galera-ctl bootstrap mysql/0 --accept-missing mysql/2"),
+    ]))]
+    Bootstrap(BootstrapArgs),
+    /// Replace this member's data if it cannot join the cluster
+    ///
+    /// Without --abandon-data, only shows which data would be lost and what your options are.
+    #[command(after_help = examples(&[
+        ("Show the options", "galera-ctl rejoin"),
+        ("Quarantine the data and rejoin by SST", "galera-ctl rejoin --abandon-data"),
+    ]))]
+    Rejoin(RejoinArgs),
+    /// Predict the effect of losing a VM, a disk, an AZ or power
+    #[command(after_help = examples(&[("Show which failures the cluster survives", "galera-ctl forecast")]))]
+    Forecast(ForecastArgs),
+    /// Check whether the cluster can be upgraded to MariaDB 11.8
+    ///
+    /// Changes nothing. Exits with 3 if something blocks the upgrade.
+    #[command(after_help = examples(&[("Check before you deploy 11.8", "galera-ctl upgrade-check")]))]
+    UpgradeCheck(JsonArgs),
+    /// Show this member's event log
+    #[command(after_help = examples(&[("Show the last two hours, then new events", "galera-ctl events --since 2h --follow")]))]
     Events(EventsArgs),
+    /// Collect an incident report from all reachable members
+    #[command(after_help = examples(&[
+        ("Report on the last 30 minutes", "galera-ctl report --last 30m"),
+        ("Report on an earlier incident", "galera-ctl report --from 2026-11-21T08:00 --to 2026-11-21T09:00"),
+    ]))]
+    Report(ReportArgs),
+    /// Build a timeline from log files, without a cluster
+    #[command(after_help = examples(&[("Draw the timeline of downloaded logs", "galera-ctl timeline logs/ --html timeline.html")]))]
+    Timeline(TimelineArgs),
+    /// Print this member's last seqno, or -1 if it is unknown
+    #[command(after_help = examples(&[("Print the seqno", "galera-ctl seqno")]))]
+    Seqno(JsonArgs),
+    /// Print this member's state as one word
+    ///
+    /// The state is bootstrapping, running, initiating, locked or stopped, as printed by galera_check.
+    #[command(after_help = examples(&[("Print the state", "galera-ctl state")]))]
+    State(JsonArgs),
+    /// Exit with 0 if this member can take clients (used by BOSH DNS)
+    #[command(hide = true)]
+    Healthy,
 }
 
 pub fn main() -> ExitCode {
@@ -90,19 +178,22 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: Args) -> Result<ProgramExit> {
-    if let CtlSubcommand::Timeline(args) = &arguments.command {
-        return args.run();
+    match (&arguments.command, &arguments.config) {
+        (CtlSubcommand::Timeline(args), _) => return args.run(),
+        (CtlSubcommand::Backup(_), Some(_)) => {
+            return Err(ConfigError::new("--config does not apply to `galera-ctl backup`").into());
+        }
+        (CtlSubcommand::Backup(args), None) => return args.run(),
+        (_, None) => vm_checks::ensure_root_on_member_vm()?,
+        (_, Some(_)) => {}
     }
-    if let CtlSubcommand::Restore { args } = &arguments.command {
-        return Err(own_program_command(shell_commands::BACKUP_COMMAND).arg("restore").args(args).exec())
-            .context("could not run the backup job");
-    }
-    let ctl_config = galera_ctl_yml::load_ctl_config(&arguments.config)?;
+    let config_path = arguments.config.as_deref().unwrap_or(Path::new(MEMBER_CONFIG));
+    let ctl_config = galera_ctl_yml::load_ctl_config(config_path)?;
     // Run as the MariaDB user: the admin account uses unix_socket authentication, and no subcommand needs root.
     if let Some(user) = ctl_config.run_as_user().or(Uid::effective().is_root().then_some("root")) {
         let required_paths = PathsToPrepare {
             private_files: ctl_config.private_files(),
-            root_owned_config_files: vec![&arguments.config],
+            root_owned_config_files: vec![config_path],
             ..PathsToPrepare::default()
         };
         startup_setup::prepare_and_drop_privileges(user, &[required_paths])?;
@@ -115,25 +206,27 @@ fn run(arguments: Args) -> Result<ProgramExit> {
             return status::run_status(&ctl_config.client_config()?, options, StatusVerbosity::Full);
         }
         CtlSubcommand::Forecast(args) => return args.run(&ctl_config.client_config()?),
-        CtlSubcommand::Seqno | CtlSubcommand::State | CtlSubcommand::Events(_) => {}
+        CtlSubcommand::Seqno(_) | CtlSubcommand::State(_) | CtlSubcommand::Events(_) | CtlSubcommand::Sql(_) => {}
         // The remaining subcommands call agents. Fail early if a standalone configuration lacks the settings for that.
         _ => drop(ctl_config.client_config()?),
     }
     let config: MemberConfig = ctl_config.into_member_config()?;
     match arguments.command {
+        CtlSubcommand::Sql(args) => args.run(&config),
+        CtlSubcommand::Bootstrap(args) => args.run_on_member(config),
         CtlSubcommand::Maintenance(maintenance) => maintenance.run(&config),
         CtlSubcommand::Member(args) => args.run(&config),
-        CtlSubcommand::Writer(args) => args.run(&config),
+        CtlSubcommand::Switchover(args) => args.run(&config),
         CtlSubcommand::Restart(args) => args.run(&config),
         CtlSubcommand::Schema(args) => args.run(&config),
-        CtlSubcommand::Seqno => local_status::print_seqno(&config),
-        CtlSubcommand::State => local_status::print_galera_check_state(&config),
+        CtlSubcommand::Seqno(format) => local_status::print_seqno(&config, format.json),
+        CtlSubcommand::State(format) => local_status::print_galera_check_state(&config, format.json),
         CtlSubcommand::Healthy => local_status::print_local_health(&config),
-        CtlSubcommand::UpgradeCheck => upgrade_check::run_upgrade_check(&config),
+        CtlSubcommand::UpgradeCheck(format) => upgrade_check::run_upgrade_check(&config, format.json),
         CtlSubcommand::Rejoin(rejoin) => rejoin.run(&config),
         CtlSubcommand::Report(args) => args.run(&config),
         CtlSubcommand::Events(args) => args.run(&config),
-        CtlSubcommand::Restore { .. }
+        CtlSubcommand::Backup(_)
         | CtlSubcommand::Timeline(_)
         | CtlSubcommand::Status(_)
         | CtlSubcommand::Diagnose(_)

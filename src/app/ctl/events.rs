@@ -22,10 +22,10 @@ pub struct EventsArgs {
     /// Keep printing new events until interrupted
     #[arg(long)]
     follow: bool,
-    /// Only show events since this UTC time or within this duration: 2026-11-21T08:30 or 2h
+    /// Show only events since this time, such as 2026-11-21T08:30 (UTC), or within this duration, such as 2h
     #[arg(long, value_name = "TIME", value_parser = parse_since)]
     since: Option<Timestamp>,
-    /// Print the raw journal lines, one JSON object per line
+    /// Print one JSON object per event
     #[arg(long)]
     json: bool,
 }

@@ -10,9 +10,10 @@ use host::{observe, offline_position, print_line};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::{Observation, SupervisorPhase, SupervisorPollResult};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use serde_json::json;
 
 /// Prints this member's seqno, or -1 if it is unknown.
-pub fn print_seqno(config: &MemberConfig) -> Result<ProgramExit> {
+pub fn print_seqno(config: &MemberConfig, json: bool) -> Result<ProgramExit> {
     let observation = observe::observe_local_member(config)?;
     let status = match &observation.position_status {
         // If a supervisor is running, position recovery is its job.
@@ -23,8 +24,9 @@ pub fn print_seqno(config: &MemberConfig) -> Result<ProgramExit> {
         }
         known => known.clone(),
     };
-    match status.position() {
-        Some(position) => print_line!("{}", position.seqno()),
+    match status.position().map(|position| position.seqno()) {
+        seqno if json => print_line!("{:#}", json!({ "member": config.instance, "seqno": seqno })),
+        Some(seqno) => print_line!("{seqno}"),
         None => print_line!("-1"),
     }
     Ok(ProgramExit::Done)
@@ -50,8 +52,13 @@ fn recover_position_offline(config: &MemberConfig, observation: &Observation) ->
 }
 
 /// Prints this member's state in galera_check's terms: bootstrapping, running, initiating, locked or stopped.
-pub fn print_galera_check_state(config: &MemberConfig) -> Result<ProgramExit> {
-    print_line!("{}", galera_check_state(&observe::observe_local_member(config)?));
+pub fn print_galera_check_state(config: &MemberConfig, json: bool) -> Result<ProgramExit> {
+    let state = galera_check_state(&observe::observe_local_member(config)?);
+    if json {
+        print_line!("{:#}", json!({ "member": config.instance, "state": state }));
+    } else {
+        print_line!("{state}");
+    }
     Ok(ProgramExit::Done)
 }
 

@@ -3,9 +3,12 @@
 //! - Inspect the cluster: [`status`] (also `diagnose`), [`forecast`], [`upgrade_check`].
 //! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`events`].
 //! - Investigate an incident: [`report`], [`timeline`].
-//! - Change the cluster: [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`member`, `writer`), [`rolling`]
-//!   (`restart`, `schema`).
+//! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
+//!   `member`), [`rolling`] (`restart`, `schema`).
+//! - Run another program: [`backup`], [`sql`].
 
+pub mod backup;
+pub mod bootstrap;
 pub mod events;
 pub mod forecast;
 pub mod local_status;
@@ -13,26 +16,56 @@ pub mod maintenance;
 pub mod rejoin;
 pub mod report;
 pub mod rolling;
+pub mod sql;
 pub mod status;
 pub mod switchover_and_rotation;
 pub mod timeline;
 pub mod upgrade_check;
+pub mod vm_checks;
 
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use galera::timestamp::Timestamp;
-use host::cli::{parse_duration, parse_timestamp};
+use host::cli::{find_member, parse_duration, parse_timestamp};
+use host::config::ConfigError;
+use protocol::types::cluster_topology::ClusterTopology;
 
 use ::report::member::DEFAULT_REPORT_WINDOW;
+
+/// The `--json` option of a command that has no other options.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub struct JsonArgs {
+    /// Print one JSON document
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// The `MEMBER` argument of a command that changes files on the local VM.
+#[derive(Debug, Clone, Args)]
+pub struct LocalMemberArgs {
+    /// The member on this VM; if you name another member, the command fails and changes nothing
+    member: Option<String>,
+}
+
+impl LocalMemberArgs {
+    /// Fails if the operator named a member other than `local_name`.
+    fn ensure_is_local(&self, cluster: &ClusterTopology, local_name: &str) -> Result<(), ConfigError> {
+        let Some(name) = self.member.as_deref().filter(|name| *name != local_name) else { return Ok(()) };
+        find_member(cluster, name)?;
+        Err(ConfigError::new(format!(
+            "this command acts only on the member on this VM, {local_name}. Run it on {name}: `bosh ssh {name}`"
+        )))
+    }
+}
 
 /// Command-line options that select a time window.
 #[derive(Debug, Clone, Args)]
 pub struct TimeWindowArgs {
-    /// Start of the time window, in UTC: 2026-11-21T08:30 or 2026-11-21T08:30:15Z
+    /// Start of the time window, such as 2026-11-21T08:30 (UTC) or 2026-11-21T10:30+02:00
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
     from: Option<Timestamp>,
-    /// End of the time window, in UTC; defaults to now
+    /// End of the time window; defaults to now
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
     to: Option<Timestamp>,
     /// Length of the time window, such as 30m or 2h; an alternative to --from
@@ -58,5 +91,23 @@ impl TimeWindowArgs {
     fn explicit_bounds(&self) -> (Option<Timestamp>, Option<Timestamp>) {
         let to = self.to.or_else(|| self.last.map(|_| Timestamp::from(SystemTime::now())));
         (self.from.or_else(|| Some(to?.saturating_sub(self.last?))), self.to)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::fixtures::cluster_of_size;
+
+    use super::*;
+
+    #[test]
+    fn wrong_member_error_names_the_right_vm_or_lists_the_members() {
+        let check = |name: &str| {
+            let args = LocalMemberArgs { member: Some(name.to_owned()) };
+            args.ensure_is_local(&cluster_of_size(2), "mysql/0").map_err(|error| error.to_string())
+        };
+        assert_eq!(check("mysql/0"), Ok(()));
+        assert!(check("mysql/1").unwrap_err().ends_with("`bosh ssh mysql/1`"));
+        assert_eq!(check("mysql/7").unwrap_err(), "mysql/7 is not a member; members are mysql/0, mysql/1");
     }
 }

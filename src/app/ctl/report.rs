@@ -26,14 +26,17 @@ pub struct ReportArgs {
     #[command(flatten)]
     window: TimeWindowArgs,
     /// Directory in which to save the report; only the newest five reports are kept
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "DIR")]
     directory: Option<PathBuf>,
     /// Maximum amount of data to collect per member, in MiB; defaults to 64
     #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=64))]
     max_mib: Option<u64>,
     /// The report errand's report.yml, which supplies defaults for --last and --max-mib
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", hide = true)]
     errand: Option<PathBuf>,
+    /// Print the summary and the report's location as one JSON document
+    #[arg(long)]
+    json: bool,
 }
 
 /// The contents of the report errand's `report.yml`.
@@ -87,6 +90,12 @@ impl ReportArgs {
         let bundle = bundle
             .with_context(|| format!("could not pack the report; the collected files remain in {}", dir.display()))?;
         incident_dir::restrict_access_and_prune_old_reports(&dir)?;
+        if self.json {
+            let (bundle, html) = (bundle.to_string_lossy(), dir.join("timeline.html"));
+            let document = serde_json::json!({ "summary": summary, "report": bundle, "html": html.to_string_lossy() });
+            print_line!("{document:#}");
+            return Ok(ProgramExit::Done);
+        }
         print_line!("{summary}\nFull report:\n  {}\nTimeline:\n  {}/timeline.html", bundle.display(), dir.display());
         Ok(ProgramExit::Done)
     }

@@ -21,11 +21,11 @@ const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);
 /// Options of `galera-ctl status` and `diagnose`.
 #[derive(Debug, Clone, Args)]
 pub struct StatusArgs {
-    /// Print one JSON document, as described in docs/diagnose.schema.json
+    /// Print one JSON document; with --watch, one line per refresh
     #[arg(long)]
     json: bool,
     /// Refresh the output at this interval (default 5 seconds) until interrupted
-    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "5", require_equals = true,
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "5",
         value_parser = parse_watch_interval)]
     watch: Option<u64>,
     /// Poll the members only once, even if the diagnosis needs a second poll for confirmation

@@ -1,4 +1,4 @@
-//! `galera-ctl member out`, `member in` and `writer move`: planned moves of clients between members.
+//! `galera-ctl switchover`, `member out` and `member in`: planned moves of clients between members.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use host::agent_api::proxy_drain::{
     drain_finished_message, drain_started_message, fetch_proxy_statuses, wait_for_proxies_and_close_sessions,
     wait_for_proxies_until, wait_for_proxy_statuses, with_members_draining,
 };
-use host::cli::{parse_duration, print_error};
+use host::cli::{examples, find_member, parse_duration};
 use host::config::MemberConfig;
 use host::{print_line, rotation_and_idle_sessions};
 use protocol::exit_codes::ProgramExit;
@@ -18,6 +18,8 @@ use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
+
+use super::LocalMemberArgs;
 
 /// The `--wait` option of the subcommands that drain clients.
 #[derive(Debug, Clone, Copy, Args)]
@@ -43,16 +45,27 @@ impl DrainGraceArgs {
 }
 
 /// Subcommands of `galera-ctl member`.
-#[derive(Debug, Clone, Copy, Subcommand)]
+#[derive(Debug, Clone, Subcommand)]
 pub enum MemberSubcommand {
-    /// Take this member out of rotation: move its clients to another member and accept no new ones
-    Out(DrainGraceArgs),
-    /// Put this member back into rotation, so that it can receive clients again
-    In,
+    /// Move this member's clients away, and accept no new ones
+    ///
+    /// The member still replicates and votes. It stays out of rotation after a restart.
+    #[command(after_help = examples(&[("Give running transactions a minute", "galera-ctl member out --wait 1m")]))]
+    Out {
+        #[command(flatten)]
+        member: LocalMemberArgs,
+        #[command(flatten)]
+        grace: DrainGraceArgs,
+    },
+    /// Let this member receive clients again
+    #[command(after_help = examples(&[("Put this member back into rotation", "galera-ctl member in")]))]
+    In(LocalMemberArgs),
 }
 
 impl MemberSubcommand {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
+        let (MemberSubcommand::Out { member, .. } | MemberSubcommand::In(member)) = &self;
+        member.ensure_is_local(&config.cluster, &config.instance)?;
         let (local, client) = (config.self_and_peers()?.0, AgentClient::from_config(config));
         let set_out = |out| {
             rotation_and_idle_sessions::set_out_of_rotation(&config.paths.state_dir, out)?;
@@ -60,7 +73,7 @@ impl MemberSubcommand {
             client.poll_members(&[local]);
             anyhow::Ok(())
         };
-        let MemberSubcommand::Out(grace) = self else {
+        let MemberSubcommand::Out { grace, .. } = self else {
             set_out(false)?;
             print_line!("{} is in rotation. It can get clients while it is healthy.", local.name);
             return Ok(ProgramExit::Done);
@@ -87,30 +100,26 @@ impl MemberSubcommand {
         print_line!(
             "{} is out of rotation, even after a restart. It still replicates and votes.\n\
              It gets clients only if no other member is available. To undo this:\n  \
-             /var/vcap/packages/mariadb-galera/bin/galera-ctl member in",
+             galera-ctl member in",
             local.name
         );
         Ok(ProgramExit::Done)
     }
 }
 
-/// Subcommands of `galera-ctl writer`.
-#[derive(Debug, Clone, Subcommand)]
-pub enum WriterSubcommand {
-    /// Make another member the writer, after giving running transactions time to finish
-    Move {
-        /// The new writer, such as mysql/1; defaults to the first other healthy member
-        #[arg(long, value_name = "MEMBER")]
-        to: Option<String>,
-        /// Grace period for running transactions
-        #[command(flatten)]
-        grace: DrainGraceArgs,
-    },
+/// Arguments of `galera-ctl switchover`.
+#[derive(Debug, Clone, Args)]
+pub struct SwitchoverArgs {
+    /// The new writer; defaults to the first other healthy member
+    member: Option<String>,
+    #[command(flatten)]
+    grace: DrainGraceArgs,
 }
 
-impl WriterSubcommand {
+impl SwitchoverArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
-        let WriterSubcommand::Move { to, grace } = self;
+        let SwitchoverArgs { member: to, grace } = self;
+        to.as_deref().map(|name| find_member(&config.cluster, name)).transpose()?;
         let (client, peers) = (AgentClient::from_config(config), poll_members(config));
         let (from, to) = match resolve_old_and_new_writer(
             &wait_for_proxy_statuses(&client, config.self_and_peers()?.0)?,
@@ -118,10 +127,6 @@ impl WriterSubcommand {
             &peers,
         ) {
             Ok(writers) => writers,
-            Err(reason @ SwitchoverRefused::UnknownMember(_)) => {
-                print_error("galera-ctl", reason);
-                return Ok(ProgramExit::Usage);
-            }
             Err(reason) => return Ok(print_refusal(&reason)),
         };
         if from != Some(to) {

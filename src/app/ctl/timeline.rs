@@ -1,4 +1,4 @@
-//! `galera-ctl timeline FOLDER`: builds an event timeline from log files. It needs only read access to the files, and
+//! `galera-ctl timeline PATH`: builds an event timeline from log files. It needs only read access to the files, and
 //! no cluster or configuration.
 
 use std::fs;
@@ -11,6 +11,7 @@ use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext}
 use flate2::read::MultiGzDecoder;
 use host::files::{read_tail, write_atomically};
 use protocol::exit_codes::ProgramExit;
+use serde_json::{Value, json};
 
 use super::TimeWindowArgs;
 
@@ -23,13 +24,16 @@ const MAX_DIR_DEPTH: usize = 3;
 #[derive(Debug, Clone, Args)]
 pub struct TimelineArgs {
     /// Directory of error logs and journals, or a single log file; each subdirectory is treated as a member
-    #[arg(value_name = "FOLDER")]
+    #[arg(value_name = "PATH")]
     folder: PathBuf,
     /// Also write the timeline to this file as an HTML page with a chart
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     #[command(flatten)]
     window: TimeWindowArgs,
+    /// Print the events as one JSON document
+    #[arg(long)]
+    json: bool,
 }
 
 impl TimelineArgs {
@@ -48,7 +52,11 @@ impl TimelineArgs {
         if timeline.is_empty() {
             bail!("{}: no error log or journal has events in this time window", self.folder.display());
         }
-        host::print_line!("{}", timeline.render_text().trim_end());
+        if self.json {
+            host::print_line!("{:#}", timeline_to_json(&timeline));
+        } else {
+            host::print_line!("{}", timeline.render_text().trim_end());
+        }
         if let Some(path) = &self.html {
             if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
                 bail!("{} exists and is not a regular file; choose another name", path.display());
@@ -57,6 +65,18 @@ impl TimelineArgs {
         }
         Ok(ProgramExit::Done)
     }
+}
+
+fn timeline_to_json(timeline: &Timeline) -> Value {
+    let events = timeline.events.iter().map(|event| {
+        json!({
+            "time": event.at.to_rfc3339(),
+            "member": timeline.lanes.get(event.lane),
+            "kind": event.kind.label(),
+            "text": event.text,
+        })
+    });
+    json!({ "members": timeline.lanes, "events": events.collect::<Vec<_>>(), "notes": timeline.notes })
 }
 
 fn collect_sources(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<LogSource>) -> Result<()> {

@@ -11,19 +11,26 @@ use protocol::format::format_names;
 use protocol::rules::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::schema_fingerprint::TableCountWithExamples;
+use serde_json::json;
 
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
 
 /// Checks all members' observations and the local server, and prints the result. Returns `Refused` if there are
 /// blockers.
-pub fn run_upgrade_check(config: &MemberConfig) -> Result<ProgramExit> {
+pub fn run_upgrade_check(config: &MemberConfig, json: bool) -> Result<ProgramExit> {
     let peers = AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
     let server = query_server_facts(&config.mariadb)
         .map_err(|e| log::warn("server.query_failed", &[("reason", &sql::to_readable_error(e))]))
         .ok();
     let blockers = find_upgrade_blockers(&peers, &version_checks_and_upgrade::read_my_cnf(config)?, server.as_ref());
-    print_line!("{}", render_upgrade_check(&blockers, &members_to_upgrade(&peers)));
+    let pending = members_to_upgrade(&peers);
+    if json {
+        let reasons: Vec<String> = blockers.iter().map(ToString::to_string).collect();
+        print_line!("{:#}", json!({ "ready": reasons.is_empty(), "blockers": reasons, "members_to_upgrade": pending }));
+    } else {
+        print_line!("{}", render_upgrade_check(&blockers, &pending));
+    }
     Ok(if blockers.is_empty() { ProgramExit::Done } else { ProgramExit::Refused })
 }
 

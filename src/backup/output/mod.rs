@@ -1,5 +1,6 @@
 //! Terminal output shared by the `galera-backup` commands, and the rendering of the backup list.
 
+pub mod json;
 pub mod restore_preview;
 
 use galera::binlog::{BinlogCommitId, BinlogTransaction};
@@ -72,7 +73,7 @@ fn render_backup_details(StoredBackup { manifest, verification }: &StoredBackup)
     ]
 }
 
-/// Renders one backup for `galera-backup list`. `last_archived` is the last commit in the binlogs that follow the
+/// Renders one backup for `galera-ctl backup list`. `last_archived` is the last commit in the binlogs that follow the
 /// backup, and `current_uuids` are the candidates for the cluster's state UUID.
 pub fn render_backup_entry(
     stored: &StoredBackup,

@@ -98,7 +98,7 @@ impl RestorePreview<'_> {
             excluded.iter().filter(|name| *name != self.local_member).map(|name| format!("--accept-missing {name}")),
         );
         args.extend((!possibly_serving_members(self.peers).is_empty()).then(|| "--stop-the-cluster".to_owned()));
-        args.push(format!("--discard-newer-data {}", self.cluster));
+        args.push(format!("--confirm-data-loss {}", self.cluster));
         format!("Nothing was changed. To restore, run as root on this VM:\n  {}", args.join(" \\\n    "))
     }
 }

@@ -103,6 +103,11 @@ impl RecoveryTarget {
     }
 }
 
+/// Returns the earliest time to which any of `backups` can be restored; `None` if none has a binlog position.
+pub fn earliest_recovery_time(backups: &[StoredBackup]) -> Option<Timestamp> {
+    backups.iter().filter_map(|stored| Some(stored.manifest.chain_position.as_ref()?.time)).min()
+}
+
 /// The archived transactions that a restore skips and applies to reach its recovery target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplayPlan {

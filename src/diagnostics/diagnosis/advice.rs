@@ -12,7 +12,7 @@ use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
 use protocol::shell_commands::{
-    ABANDON_DATA_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand, errand_command,
+    ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand, errand_command,
 };
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
@@ -302,14 +302,14 @@ impl OperatorStep {
                 .map(|scope| ShellCommand { member: None, command_line: scope.maintenance_off_command() })
                 .collect(),
             OperatorStep::OverrideMaintenance(names) => {
-                let start = |name: &String| format!("{MAINTENANCE_COMMAND} start --member {name}");
+                let start = |name: &String| format!("{MAINTENANCE_COMMAND} start {name}");
                 names.iter().map(|name| ShellCommand { member: None, command_line: start(name) }).collect()
             }
             OperatorStep::BootstrapDuringMaintenance => {
-                anywhere("/var/vcap/jobs/bootstrap/bin/run --node INSTANCE --during-maintenance")
+                anywhere(&format!("{BOOTSTRAP_COMMAND} MEMBER --during-maintenance"))
             }
             OperatorStep::UndoRestore(InterruptedRestore { member, peer_with_all_commits: Some(other), .. }) => {
-                let bootstrap = format!("/var/vcap/jobs/bootstrap/bin/run --node {other} --accept-missing {member}");
+                let bootstrap = format!("{BOOTSTRAP_COMMAND} {other} --accept-missing {member}");
                 all_on_each(std::slice::from_ref(member), &[&bootstrap, ABANDON_DATA_COMMAND])
             }
             OperatorStep::FinishRestore(_) | OperatorStep::UndoRestore(_) => Vec::new(),
@@ -594,7 +594,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
             "no member joins either side",
             "send clients to one side only, at once. Choose the side to keep. Stop every member of the other side \
              with `monit stop mariadb`, and copy their data. After `monit start mariadb` they wait; \
-             `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on each shows how it joins",
+             `galera-ctl rejoin` on each shows how it joins",
             "Do not bootstrap. Do not discard the data of either side before you have a copy of it",
         ),
         ClusterCode::NilStateUuid => (

@@ -253,7 +253,7 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::RecoveryInProgressFenced { by_cf_client: true } => write!(
                 f,
                 "members are fenced by {CF_COMPAT_OWNER}; the fences expire seconds after its last request, or at \
-                 once if you run the errand: `/var/vcap/jobs/bootstrap/bin/run`"
+                 once if you run `galera-ctl bootstrap`"
             ),
             ClusterFinding::RecoveryInProgressStarting(members) => {
                 write!(f, "no member is primary yet; starting: {}", format_names(members))

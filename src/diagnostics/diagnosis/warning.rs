@@ -478,7 +478,7 @@ fn write_quarantine_warning(
     write!(
         f,
         "{member} has quarantined data that may contain transactions no other member has ({}). \
-         `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on its VM shows how to read it. Delete it (rm -r) \
+         `galera-ctl rejoin` on its VM shows how to read it. Delete it (rm -r) \
          once it is no longer needed",
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
     )

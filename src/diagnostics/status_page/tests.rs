@@ -117,7 +117,8 @@ fn page_has_all_sections_and_fits_80_columns() {
 
 /// Returns true if a line exceeds 80 columns. Commands are exempt, because they must be copied in one piece.
 fn is_too_wide(line: &&str) -> bool {
-    line.chars().count() > 80 && !line.trim().trim_start_matches('`').starts_with("/var/vcap/")
+    let text = line.trim().trim_start_matches('`');
+    line.chars().count() > 80 && !text.starts_with("galera-ctl ") && !text.starts_with("/var/vcap/")
 }
 
 proptest::proptest! {
@@ -169,7 +170,7 @@ fn page_shows_evidence_for_the_diagnosis() {
             "all crashed",
             vec!["mysql/1, mysql/2 at", "behind, in transactions: mysql/0 by 2", "mysql/1 is bootstrapped"],
         ),
-        ("two writers", vec!["SplitBrain", "equal seqnos do not mean equal data", "/bin/galera-ctl rejoin` on each"]),
+        ("two writers", vec!["SplitBrain", "equal seqnos do not mean equal data", "`galera-ctl rejoin` on each"]),
         ("two state UUIDs", vec!["2 state UUIDs, whose seqnos cannot be compared", "no data: mysql/2"]),
         (
             "unknown positions",

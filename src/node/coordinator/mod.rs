@@ -98,12 +98,13 @@ impl BootstrapExitReport {
     }
 }
 
-/// Runs the bootstrap errand.
+/// Runs a bootstrap for an operator. `program` is the errand or command, which other operators see as the coordinator.
 ///
 /// `dry_run` only prints what would be done. `force` is the operator's choice of member, used instead of a proof.
 /// `during_maintenance` allows that forced bootstrap in maintenance mode.
-pub fn run_bootstrap_errand(
+pub fn run_operator_bootstrap(
     config: BootstrapConfig,
+    program: &str,
     dry_run: bool,
     force: Option<ForcedBootstrap>,
     during_maintenance: bool,
@@ -112,7 +113,7 @@ pub fn run_bootstrap_errand(
     let mut runtime = CoordinatorRuntime {
         client: AgentClient::new(&config.agents, config.timeouts.agent, config.galera_port),
         progress: ProgressReporter::for_errand(&config.log_dir, &config.runs_on),
-        owner: format!("bootstrap errand on {}", config.runs_on),
+        owner: format!("{program} on {}", config.runs_on),
         cluster: config.cluster,
         timeouts: config.timeouts,
         force,
@@ -473,7 +474,7 @@ impl CoordinatorRuntime {
         if attempts.failed_count >= MAX_ATTEMPTS {
             attempts.final_failure = Some(BootstrapExitReport::failed(format!(
                 "Failed: {reason}. That was attempt {MAX_ATTEMPTS} of {MAX_ATTEMPTS}. See mariadb.err.log and \
-                             galera-start.log on the members for the cause. It is safe to run the errand again."
+                             galera-start.log on the members for the cause. It is safe to run the bootstrap again."
             )));
             self.progress.report(format!("{reason}; polling once more"));
         } else {

@@ -7,7 +7,7 @@ use super::bootstrap::{
 };
 use crate::format::{capitalize_sentence, group_by_key};
 use crate::operator_instruction::OperatorInstruction;
-use crate::shell_commands::ShellCommand;
+use crate::shell_commands::{BOOTSTRAP_COMMAND, ShellCommand};
 use crate::types::cluster_topology::{ClusterTopology, join_names};
 use crate::types::epoch::ExcludedMember;
 use crate::types::observation::{Observation, PeerStatus};
@@ -51,10 +51,7 @@ impl ForcedBootstrapAdvice {
             ForcedBootstrapAdvice::Deferred(_) => None,
             ForcedBootstrapAdvice::Force { force, in_maintenance, .. } => {
                 let override_flag = if *in_maintenance { " --during-maintenance" } else { "" };
-                Some(ShellCommand {
-                    member: None,
-                    command_line: format!("/var/vcap/jobs/bootstrap/bin/run {force}{override_flag}"),
-                })
+                Some(ShellCommand { member: None, command_line: format!("{BOOTSTRAP_COMMAND} {force}{override_flag}") })
             }
         }
     }
@@ -288,7 +285,7 @@ mod tests {
             "this member is at",
             "not reachable: mysql/2 (its agent does not answer",
             "; reachable: mysql/0",
-            "bin/run --node mysql/1 --accept-missing mysql/2",
+            "galera-ctl bootstrap mysql/1 --accept-missing mysql/2",
         ] {
             assert!(actual.contains(fragment), "{fragment}: {actual}");
         }

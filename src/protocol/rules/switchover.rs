@@ -59,7 +59,9 @@ impl fmt::Display for SwitchoverRefused {
             SwitchoverRefused::Unreachable(name) => write!(f, "{name} is not reachable"),
             SwitchoverRefused::Unhealthy(name, reason) => write!(f, "{name} cannot serve clients: {reason}"),
             SwitchoverRefused::NoProxy => f.write_str("no proxy of this release health-checks this member"),
-            SwitchoverRefused::NoWriter => f.write_str("the proxies have no writer yet. Name one with --to"),
+            SwitchoverRefused::NoWriter => {
+                f.write_str("the proxies have no writer yet. Name one: `galera-ctl switchover MEMBER`")
+            }
             SwitchoverRefused::ProxiesDisagree => {
                 f.write_str("the proxies disagree on the writer. Try again in a few seconds")
             }

@@ -33,7 +33,7 @@ impl MaintenanceScope {
     pub fn maintenance_off_command(&self) -> String {
         match self {
             MaintenanceScope::Cluster => format!("{MAINTENANCE_COMMAND} off"),
-            MaintenanceScope::Member(name) => format!("{MAINTENANCE_COMMAND} off --member {name}"),
+            MaintenanceScope::Member(name) => format!("{MAINTENANCE_COMMAND} off {name}"),
         }
     }
 }

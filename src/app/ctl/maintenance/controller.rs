@@ -7,6 +7,7 @@ use diagnostics::diagnosis::{diagnose, is_member_healthy};
 use diagnostics::maintenance_exit::{check_maintenance_exit, predict_deferred_actions};
 use host::agent_api::client::{AgentClient, describe_error, is_unreachable};
 use host::agent_api::routes::{self, AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
+use host::cli::find_member;
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
@@ -68,17 +69,18 @@ impl<'a> MaintenanceController<'a> {
     /// Returns a usage error if `scope` names a member that is not in the cluster.
     fn unknown_member_error(&self, scope: &MaintenanceScope) -> Option<String> {
         match scope {
-            MaintenanceScope::Member(name) if self.config.cluster.member(name).is_none() => {
-                let names: Vec<&str> = self.config.cluster.members.iter().map(|m| m.name.as_str()).collect();
-                Some(format!("--member: there is no member {name:?}; the members are {}", names.join(", ")))
-            }
-            _ => None,
+            MaintenanceScope::Member(name) => find_member(&self.config.cluster, name).err().map(|e| e.to_string()),
+            MaintenanceScope::Cluster => None,
         }
     }
 
-    pub(super) fn print_status(&self) -> ProgramExit {
+    pub(super) fn print_status(&self, json: bool) -> ProgramExit {
         let peers = self.poll_members();
-        print_line!("{}", member_lists::render_maintenance_status(&self.config.cluster, &peers));
+        if json {
+            print_line!("{:#}", member_lists::maintenance_status_to_json(&peers));
+        } else {
+            print_line!("{}", member_lists::render_maintenance_status(&self.config.cluster, &peers));
+        }
         ProgramExit::Done
     }
 

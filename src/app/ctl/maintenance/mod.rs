@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use galera::timestamp::Timestamp;
-use host::cli::{self, print_error};
+use host::cli::{self, examples, print_error};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
@@ -21,14 +21,12 @@ use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
 
 use self::controller::{EnableMaintenanceRequest, MaintenanceController};
+use super::JsonArgs;
 
 /// Duration of a maintenance if neither `--for` nor `--until` is given.
 const DEFAULT_DURATION: Duration = Duration::from_secs(2 * 3600);
 
-/// Turn maintenance mode on or off, or show its status.
-///
-/// In maintenance mode, mariadbd is never started, restarted, recovered or bootstrapped automatically. Running servers
-/// keep running, and BOSH stop and drain still work.
+/// Arguments of `galera-ctl maintenance`.
 #[derive(Args)]
 pub struct MaintenanceArgs {
     #[command(subcommand)]
@@ -37,20 +35,33 @@ pub struct MaintenanceArgs {
 
 #[derive(Subcommand)]
 enum MaintenanceSubcommand {
-    /// Turn maintenance mode on; the same owner can repeat this to change the reason or end time
+    /// Turn maintenance mode on
+    ///
+    /// The same owner can repeat this command to change the reason or the end time.
+    #[command(after_help = examples(&[
+        ("Pause the whole cluster", "galera-ctl maintenance on --reason 'network change' --for 30m"),
+        ("Pause one member", "galera-ctl maintenance on mysql/1 --reason 'disk check'"),
+    ]))]
     On(MaintenanceOnArgs),
-    /// Turn maintenance mode off, after checking which automatic actions would follow
+    /// Turn maintenance mode off
+    ///
+    /// Refuses if the cluster is unhealthy, or if an automatic start or recovery would follow.
+    #[command(after_help = examples(&[
+        ("End the cluster-wide maintenance", "galera-ctl maintenance off"),
+        ("End one member's maintenance, and let it start", "galera-ctl maintenance off mysql/1 --force"),
+    ]))]
     Off(MaintenanceOffArgs),
-    /// Show what is in maintenance mode, why, until when, and any unfinished operations
-    Status,
-    /// Allow one member to start once while maintenance mode is on
+    /// Show what is in maintenance mode, why and until when
+    #[command(after_help = examples(&[("Check whether maintenance mode is on", "galera-ctl maintenance status")]))]
+    Status(JsonArgs),
+    /// Let one member start once while maintenance mode is on
+    #[command(after_help = examples(&[("Start mysql/1", "galera-ctl maintenance start mysql/1")]))]
     Start(MaintenanceStartArgs),
 }
 
 #[derive(Args)]
 struct MaintenanceOnArgs {
     /// Turn maintenance mode on for this member only, instead of the whole cluster
-    #[arg(long, value_name = "INSTANCE")]
     member: Option<String>,
     /// Reason for the maintenance, shown to other operators in status output
     #[arg(long)]
@@ -61,7 +72,7 @@ struct MaintenanceOnArgs {
     /// Expected duration of the maintenance, such as 30m or 2h; defaults to 2h
     #[arg(long = "for", value_name = "DURATION", value_parser = cli::parse_duration)]
     duration: Option<Duration>,
-    /// Expected end of the maintenance, in UTC: 2026-11-21T08:30 or 2026-11-21T08:30:15Z
+    /// Expected end of the maintenance, such as 2026-11-21T08:30 (UTC)
     #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp, conflicts_with = "duration")]
     until: Option<Timestamp>,
     /// Turn maintenance mode on even if that leaves a running operation unfinished
@@ -75,7 +86,6 @@ struct MaintenanceOnArgs {
 #[derive(Args)]
 struct MaintenanceOffArgs {
     /// End the maintenance of this member, instead of the cluster-wide one
-    #[arg(long, value_name = "INSTANCE")]
     member: Option<String>,
     /// Person ending the maintenance; defaults to the current user
     #[arg(long)]
@@ -88,7 +98,6 @@ struct MaintenanceOffArgs {
 #[derive(Args)]
 struct MaintenanceStartArgs {
     /// Member that may start; defaults to the member on this VM
-    #[arg(long, value_name = "INSTANCE")]
     member: Option<String>,
     /// Reason for allowing the start, recorded in the journal
     #[arg(long, default_value = "no reason given")]
@@ -102,8 +111,8 @@ impl MaintenanceArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let controller = MaintenanceController::new(config);
         let scope = |member: Option<String>| member.map_or(MaintenanceScope::Cluster, MaintenanceScope::Member);
-        match self.command.unwrap_or(MaintenanceSubcommand::Status) {
-            MaintenanceSubcommand::Status => Ok(controller.print_status()),
+        match self.command.unwrap_or(MaintenanceSubcommand::Status(JsonArgs::default())) {
+            MaintenanceSubcommand::Status(format) => Ok(controller.print_status(format.json)),
             MaintenanceSubcommand::Off(off) => {
                 controller.disable(scope(off.member), &owner_or_current_user(off.owner), off.force)
             }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
-use protocol::shell_commands::REJOIN_COMMAND;
+use protocol::shell_commands::{BOOTSTRAP_COMMAND, REJOIN_COMMAND};
 use protocol::types::cluster_topology::ClusterTopology;
 
 /// Displays the operator's options for a member that refuses to join, each with its commands.
@@ -46,7 +46,7 @@ impl fmt::Display for RejoinChoices<'_> {
         writeln!(f, "3. Bootstrap from this member, abandoning what the others have committed since")?;
         writeln!(f, "   (that data stays on their disks):")?;
         writeln!(f, "     {}", stop.join("\n     "))?;
-        writeln!(f, "     /var/vcap/jobs/bootstrap/bin/run --node {local_name}{accept}")?;
+        writeln!(f, "     {BOOTSTRAP_COMMAND} {local_name}{accept}")?;
         write!(f, "     then start the others, and do 1 on each of them")
     }
 }

@@ -29,6 +29,7 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
 use self::choices::{QuarantineDumpInstructions, RejoinChoices};
 use self::refusals::RejoinRefused;
+use super::LocalMemberArgs;
 
 /// Interval between abandon requests while the supervisor is still stopping `mariadbd`.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -36,6 +37,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// Options of `galera-ctl rejoin`.
 #[derive(Debug, Clone, Args)]
 pub struct RejoinArgs {
+    #[command(flatten)]
+    member: LocalMemberArgs,
     /// Quarantine this member's data and rejoin by SST; commits that only this member has will not be in the cluster.
     /// If POSITION is given, refuse unless the member is at that position
     #[arg(long, value_name = "POSITION", num_args = 0..=1, require_equals = true, default_missing_value = "")]
@@ -49,6 +52,7 @@ pub struct RejoinArgs {
 impl RejoinArgs {
     /// Prints what abandoning the data would lose, and abandons it if the operator has decided to.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
+        self.member.ensure_is_local(&config.cluster, &config.instance)?;
         let observation = observe::observe_local_member(config)?;
         let data_id = local_data_id(&observation);
         if let Some(given) = self.abandon_data.as_ref().filter(|given| !given.is_empty() && **given != data_id) {
@@ -170,7 +174,9 @@ fn abandon_data(config: &MemberConfig, observation: &Observation, quarantine: bo
     loop {
         match send_request(&config.paths.run_dir, &ControlRequest::AbandonData { expected_position, quarantine })? {
             ControlReply::Done { message } => {
-                print_wrapped(&format!("Abandoned: {message}. The member is joining now; see galera-start.log."));
+                print_wrapped(&format!(
+                    "Abandoned: {message}. The member is joining now; see `galera-ctl status --watch`."
+                ));
                 return Ok(ProgramExit::Done);
             }
             ControlReply::Refused { reason } => {

@@ -1,4 +1,4 @@
-//! `galera-ctl restart`: a rolling restart of `mariadbd` on all members.
+//! `galera-ctl restart`: a rolling restart of `mariadbd` on all members, or on one.
 
 use std::time::Instant;
 
@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use host::agent_api::client::AgentClient;
 use host::agent_api::{coordinator_commands, proxy_drain};
+use host::cli::find_member;
 use host::config::MemberConfig;
 use host::print_line;
 use protocol::coordinator::{FENCE_LEASE, MemberCommand};
@@ -18,8 +19,10 @@ use super::{POLL_INTERVAL, RollingMemberOperation};
 use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};
 
 /// Options of `galera-ctl restart`.
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct RollingRestartArgs {
+    /// The member to restart; defaults to all members
+    member: Option<String>,
     /// Check the cluster and show the restart order, without restarting anything
     #[arg(long)]
     dry_run: bool,
@@ -29,10 +32,12 @@ pub struct RollingRestartArgs {
 
 impl RollingRestartArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
+        let only = self.member.as_deref().map(|name| find_member(&config.cluster, name)).transpose()?;
         let mut operations = config
             .cluster
             .members
             .iter()
+            .filter(|member| only.is_none_or(|only| only == *member))
             .map(|m| RollingMemberOperation::new(m, config))
             .collect::<Result<Vec<_>>>()?;
         let peers = poll_members(config);
@@ -50,7 +55,8 @@ impl RollingRestartArgs {
         if self.dry_run {
             return Ok(ProgramExit::Done);
         }
-        for operation in &operations {
+        for (number, operation) in (1..).zip(&operations) {
+            print_line!("[{number}/{}] Restarting {}.", operations.len(), operation.member.name);
             remaining.retain(|name| *name != operation.member.name);
             // Once the fence is released, the supervisor restarts mariadbd under the normal join rule.
             let result = operation
@@ -58,7 +64,10 @@ impl RollingRestartArgs {
                 .and_then(|()| operation.wait_until_healthy());
             result.with_context(|| restart_aborted_message(&operation.member.name, &remaining))?;
         }
-        print_line!("All members were restarted.");
+        match only {
+            Some(member) => print_line!("{} was restarted.", member.name),
+            None => print_line!("All members were restarted."),
+        }
         Ok(ProgramExit::Done)
     }
 }

@@ -1,19 +1,23 @@
 //! `galera-ctl schema change`: a rolling schema upgrade (RSU) of the local member. The statement is sent over the local
 //! MariaDB socket, never through an agent.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 use host::agent_api::proxy_drain::wait_for_proxy_statuses;
-use host::cli::print_error;
+use host::cli::{examples, print_error};
 use host::config::MemberConfig;
+use host::progress_meter::ProgressMeter;
+use host::schema_monitor::{MIN_SCAN_INTERVAL, query_schema_fingerprint};
 use host::{print_line, rotation_and_idle_sessions, sql};
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::rolling_work_precheck::{check_clients_can_drain, is_rsu_safe};
+use protocol::terminal_text::wrap_indented;
+use protocol::types::observation::PeerStatus;
 
-use super::RollingMemberOperation;
+use super::{POLL_INTERVAL, RollingMemberOperation};
 use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};
 
 /// Maximum wait for the table's metadata lock. Kept short because RSU pauses Galera: a transaction that commits
@@ -25,14 +29,19 @@ const MAX_ATTEMPTS: u32 = 3;
 /// Subcommands of `galera-ctl schema`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum SchemaSubcommand {
-    /// Change a table on this member only (RSU), while the other members serve clients
+    /// Change a table on this member while the others serve clients
+    ///
+    /// The statement is not replicated. Run the same command on each member, one after the other.
+    #[command(after_help = examples(&[(
+        "Add an index on this member",
+        "galera-ctl schema change --compatible \\\n    'CREATE INDEX by_date ON shop.orders (created_at)'",
+    )]))]
     Change {
         /// A single ALTER TABLE, CREATE INDEX or DROP INDEX statement that names its table as DATABASE.TABLE
         statement: String,
         /// Confirm that rows can replicate in both directions between the old and new table definitions
         #[arg(long)]
         compatible: bool,
-        /// Grace period for running transactions
         #[command(flatten)]
         grace: DrainGraceArgs,
     },
@@ -41,7 +50,7 @@ pub enum SchemaSubcommand {
 impl SchemaSubcommand {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let SchemaSubcommand::Change { statement, compatible, grace } = self;
-        let ((local, others), server) = (config.self_and_peers()?, &config.mariadb);
+        let (local, server) = (config.self_and_peers()?.0, &config.mariadb);
         if !is_rsu_safe(&statement) {
             return Ok(print_refusal(
                 &"the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX, without PARTITION, RENAME, \
@@ -78,6 +87,7 @@ impl SchemaSubcommand {
                  --wait"
             );
             print_line!("Running the statement on {}. SHOW PROCESSLIST shows its progress.", local.name);
+            let _meter = ProgressMeter::for_activity("Changing the table");
             sql::run_ddl_with_rsu(&server.socket, &server.admin_user, &statement, LOCK_WAIT_TIMEOUT)
                 .map_err(sql::to_readable_error)
                 .with_context(|| {
@@ -87,6 +97,9 @@ impl SchemaSubcommand {
                     )
                 })
         };
+        // Without a fingerprint, the closing message is only less specific.
+        let read_fingerprint = || query_schema_fingerprint(server).ok().flatten();
+        let (started_at, old_fingerprint) = (Instant::now(), read_fingerprint());
         let mut attempts = 1;
         while !operation.run_fenced_and_drained(grace, change)? {
             ensure!(
@@ -104,8 +117,67 @@ impl SchemaSubcommand {
         }
         print_line!("The table was changed on {}.", local.name);
         operation.wait_until_healthy()?;
-        let others: Vec<String> = others.iter().map(|m| m.name.clone()).collect();
-        print_line!("The other members need the same command, once each: {}.", format_names(&others));
+        // Fingerprints cover only columns and indexes, so they do not show changes such as a new comment.
+        let new_fingerprint = read_fingerprint().filter(|new| old_fingerprint.as_ref().is_some_and(|old| old != new));
+        let unchanged = new_fingerprint.map(|new| wait_for_peer_fingerprints(config, &new, started_at));
+        print_line!("{}", wrap_indented("", &next_step_message(unchanged.as_deref())));
         Ok(ProgramExit::Done)
+    }
+}
+
+/// Returns the other members whose schema differs from `fingerprint`. A member that was changed just before
+/// `started_at` reports its old schema until its agent's next scan, so this waits for that scan.
+fn wait_for_peer_fingerprints(config: &MemberConfig, fingerprint: &str, started_at: Instant) -> Vec<String> {
+    const SCAN_MARGIN: Duration = Duration::from_secs(3);
+    let _meter = ProgressMeter::for_activity("Comparing table definitions with the other members");
+    loop {
+        let is_scan_due = started_at.elapsed() > MIN_SCAN_INTERVAL + SCAN_MARGIN;
+        let unchanged = members_with_other_schema(&poll_members(config), &config.instance, fingerprint);
+        if unchanged.is_empty() || is_scan_due {
+            return unchanged;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+fn members_with_other_schema(peers: &[PeerStatus], local_name: &str, fingerprint: &str) -> Vec<String> {
+    let has_same_schema = |peer: &PeerStatus| {
+        peer.observation().and_then(|o| o.schema.as_ref()).is_some_and(|schema| schema.fingerprint == fingerprint)
+    };
+    let others = peers.iter().filter(|peer| peer.member.name != local_name && !has_same_schema(peer));
+    others.map(|peer| peer.member.name.clone()).collect()
+}
+
+/// `unchanged` holds the members that lack the change; `None` if that is unknown.
+fn next_step_message(unchanged: Option<&[String]>) -> String {
+    match unchanged {
+        None => "Run the same command on each member that does not have this change yet.".into(),
+        Some([]) => "All members have the same table definitions. The schema change is complete.".into(),
+        Some(names) => format!(
+            "These members do not report the new table definition yet: {}. Run the same command once on each.",
+            format_names(names)
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::fixtures::*;
+    use protocol::types::schema_fingerprint::SchemaSummary;
+
+    use super::*;
+
+    #[test]
+    fn closing_message_names_only_members_that_lack_the_change() {
+        let message = |fingerprints: [&str; 3]| {
+            let peers = (0..).zip(fingerprints).map(|(n, fingerprint)| {
+                let mut observation = primary_member(n, 9, &[0, 1, 2]);
+                observation.schema = Some(SchemaSummary { fingerprint: fingerprint.into(), ..Default::default() });
+                reachable(observation)
+            });
+            next_step_message(Some(&members_with_other_schema(&peers.collect::<Vec<_>>(), "mysql/2", "new")))
+        };
+        assert!(message(["new", "old", "old"]).contains("yet: mysql/1. Run"));
+        assert!(message(["new", "new", "old"]).ends_with("The schema change is complete."));
     }
 }

@@ -158,22 +158,18 @@ fn advice_in_maintenance_names_commands_that_work_during_it() {
         ]
     };
     let unreadable = |n| primary_of_two(n).with(|o| o.maintenance.read_error = Some("torn".into()));
-    let run = |args: &str| format!("/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance {args}");
-    let bootstrap_command = "/var/vcap/jobs/bootstrap/bin/run --node INSTANCE --during-maintenance".to_owned();
+    let run = |args: &str| format!("galera-ctl maintenance {args}");
+    let bootstrap_command = "galera-ctl bootstrap MEMBER --during-maintenance".to_owned();
     let rows = [
         (
             with_primary(MaintenanceScope::Cluster),
-            vec![run("off"), run("start --member mysql/2")],
+            vec![run("off"), run("start mysql/2")],
             "with a primary component, the member can be started by override",
         ),
-        (
-            with_primary(member()),
-            vec![run("off --member mysql/2"), run("start --member mysql/2")],
-            "maintenance of one member",
-        ),
+        (with_primary(member()), vec![run("off mysql/2"), run("start mysql/2")], "maintenance of one member"),
         (
             vec![reachable(unreadable(0)), reachable(primary_of_two(1)), reachable(down_member(2, 9))],
-            vec![run("off"), run("start --member mysql/2")],
+            vec![run("off"), run("start mysql/2")],
             "unreadable",
         ),
         (

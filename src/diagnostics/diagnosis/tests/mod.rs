@@ -66,7 +66,8 @@ fn unauthorized_agent(n: u32) -> PeerStatus {
 
 /// Returns true if a line exceeds 80 columns. Commands are exempt, because they must be copied in one piece.
 pub(super) fn is_too_wide(line: &&str) -> bool {
-    line.chars().count() > 80 && !line.trim().trim_start_matches('`').starts_with("/var/vcap/")
+    let text = line.trim().trim_start_matches('`');
+    line.chars().count() > 80 && !text.starts_with("galera-ctl ") && !text.starts_with("/var/vcap/")
 }
 
 /// Asserts that the diagnosis and its status page fit 80 columns, and returns the page.
@@ -633,7 +634,7 @@ fn advice_states_how_the_cluster_recovers() {
                 down_member(1, 9).with_unknown_position(UnknownPositionReason::NoPosition),
                 down_member(2, 9),
             ]),
-            "--node mysql/0 --accept-missing mysql/1",
+            "galera-ctl bootstrap mysql/0 --accept-missing mysql/1",
             "an unknown position needs an operator's decision",
         ),
         (

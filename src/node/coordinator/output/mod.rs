@@ -10,6 +10,7 @@ use protocol::format::format_names;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, ForcedBootstrap};
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
+use protocol::shell_commands::BOOTSTRAP_COMMAND;
 use protocol::types::observation::PeerStatus;
 
 pub(super) fn waiting_for_members_message(activities: impl Iterator<Item = String>) -> String {
@@ -33,12 +34,12 @@ pub(super) fn blocked_by_maintenance_message(
     maintenance: &ClusterMaintenance,
     force: Option<&ForcedBootstrap>,
 ) -> String {
-    let choice = force.map_or("--node INSTANCE".to_owned(), ForcedBootstrap::to_string);
+    let choice = force.map_or("MEMBER".to_owned(), ForcedBootstrap::to_string);
     let end_commands: Vec<String> =
         maintenance.active_scopes().iter().map(|scope| format!("`{}`", scope.maintenance_off_command())).collect();
     format!(
         "Refused: {reason}, so nothing is bootstrapped. Nothing was changed. End maintenance with {}, or bootstrap \
-         anyway: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
+         anyway: `{BOOTSTRAP_COMMAND} {choice} --during-maintenance`.",
         end_commands.join(" and ")
     )
 }
@@ -75,6 +76,6 @@ pub(super) fn hook_veto_message(hook_result: &str) -> String {
 
 /// Formats the result of a failed bootstrap attempt. `is_errand` adds the advice to run the errand again.
 pub(super) fn failure_message(reason: &str, is_errand: bool) -> String {
-    let hint = if is_errand { " Fix the cause; it is safe to run the errand again." } else { "" };
+    let hint = if is_errand { " Fix the cause; it is safe to run the bootstrap again." } else { "" };
     format!("Failed: {reason}.{hint}")
 }

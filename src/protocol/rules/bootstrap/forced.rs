@@ -40,9 +40,9 @@ pub struct ForcedBootstrap {
 }
 
 impl fmt::Display for ForcedBootstrap {
-    /// Formats the choice as command-line arguments for the bootstrap errand.
+    /// Formats the choice as command-line arguments for `galera-ctl bootstrap`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "--node {}", self.node)?;
+        f.write_str(&self.node)?;
         if self.new_state_uuid {
             f.write_str(" --new-state-uuid")?;
         }

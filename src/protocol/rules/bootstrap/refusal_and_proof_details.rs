@@ -5,6 +5,7 @@ use std::fmt;
 use galera::position::Position;
 
 use crate::format::format_names;
+use crate::shell_commands::BOOTSTRAP_COMMAND;
 use crate::types::epoch::Epoch;
 use crate::types::position_status::PositionStatus;
 
@@ -214,8 +215,8 @@ impl fmt::Display for ForcedBootstrapRefused {
                 match hint {
                     NoPositionHint::UseNewStateUuid => write!(
                         f,
-                        "; if its data is a restored backup, bootstrap it with a new state UUID: --node {node} \
-                         --new-state-uuid"
+                        "; if its data is a restored backup, bootstrap it with a new state UUID: \
+                         `{BOOTSTRAP_COMMAND} {node} --new-state-uuid`"
                     ),
                     NoPositionHint::IncompleteSst => f.write_str("; an incomplete SST is not a usable database"),
                     NoPositionHint::OthersHaveData => {

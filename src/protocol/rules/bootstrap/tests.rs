@@ -1278,12 +1278,12 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
     for (peers, expected) in [
         (
             vec![reachable(down_member(0, 40)), reachable(down_member(1, 41)), unreachable_peer(2)],
-            "--node mysql/1 --accept-missing mysql/2",
+            "mysql/1 --accept-missing mysql/2",
         ),
         // The interrupted joiner may have acknowledged more commits than the others. The proof warns of torn files.
         (
             vec![reachable(down_member(0, 40)), reachable(join_interrupted(1, 41)), unreachable_peer(2)],
-            "--node mysql/1 --accept-missing mysql/2",
+            "mysql/1 --accept-missing mysql/2",
         ),
         (
             vec![
@@ -1291,19 +1291,19 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(with_upper_bound(1, UnknownPositionReason::SstNotSynced, 41)),
                 unreachable_peer(2),
             ],
-            "--node mysql/1 --accept-missing mysql/2",
+            "mysql/1 --accept-missing mysql/2",
         ),
         (
             vec![reachable(gone(0)), reachable(join_interrupted(1, 41)), unreachable_peer(2)],
-            "--node mysql/1 --accept-missing mysql/0 --accept-missing mysql/2",
+            "mysql/1 --accept-missing mysql/0 --accept-missing mysql/2",
         ),
         (
             vec![reachable(down_member(0, 40).with_state_uuid(5)), reachable(down_member(1, 41)), unreachable_peer(2)],
-            "--node mysql/1 --accept-missing mysql/0 --accept-missing mysql/2",
+            "mysql/1 --accept-missing mysql/0 --accept-missing mysql/2",
         ),
         (
             vec![reachable(gone(0)), reachable(gone(1)), reachable(gone(2))],
-            "--node mysql/0 --new-state-uuid --accept-missing mysql/1 --accept-missing mysql/2",
+            "mysql/0 --new-state-uuid --accept-missing mysql/1 --accept-missing mysql/2",
         ),
         (
             vec![
@@ -1311,7 +1311,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(empty_member(1)),
                 unreachable_peer(2),
             ],
-            "--node mysql/0 --new-state-uuid --accept-missing mysql/1 --accept-missing mysql/2",
+            "mysql/0 --new-state-uuid --accept-missing mysql/1 --accept-missing mysql/2",
         ),
         (
             vec![
@@ -1319,7 +1319,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(live_non_primary(1, 9, &[1])),
                 reachable(down_member(2, 9)),
             ],
-            "--node mysql/0",
+            "mysql/0",
         ),
     ] {
         let suggested = suggest_forced_bootstrap(&BootstrapEvidence::new(&three, &peers, FenceCheck::AssumeFenced));

@@ -7,6 +7,7 @@ use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::maintenance::{MaintenanceRecord, UnfinishedOperation};
 use protocol::types::observation::PeerStatus;
+use serde_json::{Value, json};
 
 /// The result of sending maintenance records to one member.
 pub struct MemberAcknowledgement {
@@ -68,6 +69,20 @@ pub fn render_maintenance_status(cluster: &ClusterTopology, peers: &[PeerStatus]
     let warnings = diagnosis.warnings.iter().filter(|w| relevant_codes.contains(&w.code()));
     lines.extend(warnings.map(|w| wrap_indented("", &format!("warning {}: {w}", w.code()))));
     lines.join("\n")
+}
+
+/// Builds the output of `galera-ctl maintenance status --json`. The records have the format of the agent API.
+pub fn maintenance_status_to_json(peers: &[PeerStatus]) -> Value {
+    let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
+    let members = peers.iter().map(|peer| {
+        json!({
+            "name": peer.member.name,
+            "reachable": peer.observation().is_some(),
+            "in_maintenance": maintenance.active_for_member(&peer.member.name).is_some(),
+            "detail": describe_member_maintenance(peer),
+        })
+    });
+    json!({ "records": maintenance.records(), "members": members.collect::<Vec<_>>() })
 }
 
 fn describe_member_maintenance(peer: &PeerStatus) -> String {

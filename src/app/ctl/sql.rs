@@ -1,0 +1,41 @@
+//! `galera-ctl sql`: runs the MariaDB client on the local member's Unix socket, as the administrator.
+
+use std::os::unix::process::CommandExt;
+
+use anyhow::{Context, Result};
+use clap::Args;
+use host::child_command::external_command;
+use host::config::MemberConfig;
+use protocol::exit_codes::ProgramExit;
+
+/// Arguments of `galera-ctl sql`.
+#[derive(Debug, Clone, Args)]
+pub struct SqlArgs {
+    /// Default database of the session
+    database: Option<String>,
+    /// Run this statement and exit
+    #[arg(short, long, value_name = "STATEMENT")]
+    execute: Option<String>,
+}
+
+impl SqlArgs {
+    /// Replaces this process with the client, and so returns only errors. The caller must have dropped root privileges,
+    /// because the MariaDB user controls the socket.
+    pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
+        let server = &config.mariadb;
+        let client = server.install_program.with_file_name("mariadb");
+        let terminal_variables = ["TERM", "LANG", "LC_ALL", "LC_CTYPE"];
+        let error = external_command(&client)
+            .envs(terminal_variables.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))))
+            // Statements can contain passwords.
+            .env("MYSQL_HISTFILE", "/dev/null")
+            .args(["--no-defaults", "--default-character-set=utf8mb4"])
+            .arg(format!("--socket={}", server.socket.display()))
+            .arg(format!("--user={}", server.admin_user))
+            .arg(format!("--prompt={} [\\d]> ", config.instance))
+            .args(self.database.iter().map(|name| format!("--database={name}")))
+            .args(self.execute.iter().map(|statement| format!("--execute={statement}")))
+            .exec();
+        Err(error).with_context(|| format!("could not run {}", client.display()))
+    }
+}

@@ -89,7 +89,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
       expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1")).to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
       expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-ctl])
       tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
-      { 'galera-ctl fore' => 'forecast', 'galera-ctl maintenance on --rea' => '--reason', 'galera-ctl backup restore --conf' => '--config --confirm-data-loss', 'galera-ctl hea' => '' }.each do |typed, word|
+      { 'galera-ctl fore' => 'forecast', 'galera-ctl maintenance on --rea' => '--reason', 'galera-ctl backup restore --conf' => '--confirm-data-loss --config', 'galera-ctl hea' => '' }.each do |typed, word|
         script = "#{share}/bash-completion/completions/#{typed.split.first}.bash"
         expect(Open3.capture2e('bash', '-c', tab, script, *typed.split).first.strip).to eq(word)
       end

@@ -50,7 +50,7 @@ pub fn main() -> ExitCode {
 /// Returns the command line of `galera-ctl` without its hidden subcommands, which clap would offer as completions.
 fn visible_ctl_command() -> Command {
     let full = ctl::Args::command();
-    Command::new("galera-ctl")
+    Command::default()
         .version(env!("CARGO_PKG_VERSION"))
         .about(full.get_about().cloned().unwrap_or_default())
         .long_about(full.get_long_about().cloned().unwrap_or_default())

@@ -36,6 +36,9 @@ require_relative 'support/cluster_helpers'
       expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('without quorum')").err).to include('WSREP has not yet prepared node for application use')
       wait_detail('mysql/0', %r{no quorum.*not reachable: .*mysql/#{right.last}})
       expect_no_action
+      logs = log(0) + log(0, 'galera-agent/galera-agent.log')
+      expect(logs).to match(%r{ ERROR quorum\.lost .*unreachable=.*mysql/#{right.last}}).and match(/ ERROR diagnosis\.changed .*code=MinorityOnly/)
+      expect(logs).not_to include('--accept-missing')
       lab.heal
       wait_healthy
       expect_nothing_lost

@@ -130,8 +130,10 @@ impl Daemon {
             log::info(&format!("{event_prefix}.already_running"), &[]);
             return Ok(ProgramExit::Done);
         };
-        let start_event = format!("{event_prefix}.started");
-        log::info(&start_event, &[("version", &env!("CARGO_PKG_VERSION")), ("pid", &std::process::id())]);
+        log::info(
+            &format!("{event_prefix}.started"),
+            &[("version", &env!("CARGO_PKG_VERSION")), ("pid", &std::process::id())],
+        );
         let result = work();
         if let Err(error) = &result {
             log::error(&format!("{event_prefix}.failed"), &[("reason", &format!("{error:#}"))]);

@@ -9,11 +9,12 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Result;
-use diagnostics::diagnosis::{ClusterCode, Diagnosis, diagnose};
+use diagnostics::diagnosis::{ClusterCode, Diagnosis, HealthClass, diagnose};
 use diagnostics::forecast::{FailureForecast, ForecastUnavailable, forecast_failures};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::journal::Journal;
+use host::log::LogLevel;
 use host::operator_hooks::{self, OperatorHookKind};
 use host::{log, sql};
 use protocol::maintenance::ClusterMaintenance;
@@ -177,7 +178,8 @@ impl ClusterPoller {
         let previous_code = self.confirmed_code.replace(diagnosis.code).map(|code| code.to_string());
         self.diagnosis_changes += 1;
         let (code, message) = (diagnosis.code.to_string(), diagnosis.finding.to_string());
-        log::info("diagnosis.changed", &[("code", &code), ("reason", &message)]);
+        let level = diagnosis_level(diagnosis.code, diagnosis.class);
+        log::event(level, "diagnosis.changed", &[("code", &code), ("reason", &message)]);
         let details = json!({
             "code": code,
             "previous_code": previous_code,
@@ -200,6 +202,37 @@ impl ClusterPoller {
         });
         if let Err(e) = spawned {
             log::warn("hook.spawn_failed", &[("reason", &e)]);
+        }
+    }
+}
+
+/// Returns the level of `diagnosis.changed`: `Error` if clients cannot write and no recovery is under way.
+fn diagnosis_level(code: ClusterCode, class: HealthClass) -> LogLevel {
+    match (code, class) {
+        (ClusterCode::Healthy | ClusterCode::FirstDeploy, _) => LogLevel::Info,
+        (ClusterCode::PrimaryNoUsableMember | ClusterCode::PrimaryWritesStalled, _) => LogLevel::Error,
+        (ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress, _) | (_, HealthClass::Degraded) => {
+            LogLevel::Warn
+        }
+        _ => LogLevel::Error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outage_is_logged_as_an_error() {
+        for (code, class, level) in [
+            (ClusterCode::Healthy, HealthClass::Healthy, LogLevel::Info),
+            (ClusterCode::Degraded, HealthClass::Degraded, LogLevel::Warn),
+            (ClusterCode::RecoveryInProgress, HealthClass::DownRecoverable, LogLevel::Warn),
+            (ClusterCode::PrimaryWritesStalled, HealthClass::Degraded, LogLevel::Error),
+            (ClusterCode::AllDownCrashed, HealthClass::DownRecoverable, LogLevel::Error),
+            (ClusterCode::MinorityOnly, HealthClass::DownNeedsOperator, LogLevel::Error),
+        ] {
+            assert_eq!(diagnosis_level(code, class), level, "{code}");
         }
     }
 }

@@ -125,10 +125,18 @@ impl MaintenanceManager {
         self.store.save_maintenance(after).context("could not save the maintenance records")?;
         for record in after.iter().filter(|n| before.for_scope(&n.scope) != Some(n)) {
             let event = if record.is_on() { "maintenance.on" } else { "maintenance.off" };
-            log::warn(
-                event,
-                &[("scope", &record.scope), ("revision", &record.revision), ("from", &from), ("record", record)],
-            );
+            let (scope, revision) = (&record.scope, &record.revision);
+            if record.is_on() {
+                log::warn(
+                    "maintenance.on",
+                    &[("scope", scope), ("revision", revision), ("from", &from), ("record", record)],
+                );
+            } else {
+                log::info(
+                    "maintenance.off",
+                    &[("scope", scope), ("revision", revision), ("from", &from), ("record", record)],
+                );
+            }
             self.journal.record_event(event, json!({ "from": from, "record": record }));
         }
         Ok(())

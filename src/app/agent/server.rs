@@ -28,9 +28,10 @@ use host::agent_api::routes::{
 use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use host::config::{AgentConfig, MemberConfig};
 use host::control_socket::{self, ControlReply, ControlRequest};
+use host::log::LogLevel;
 use host::{log, seed_and_heartbeat, sql};
 use protocol::maintenance::ClusterMaintenance;
-use protocol::rules::health::{HealthPolicy, MemberHealth, evaluate_health};
+use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
 use protocol::rules::stall_damping::WriteStallDamper;
 use protocol::types::fence::Fence;
 use protocol::types::observation::Observation;
@@ -326,12 +327,42 @@ impl AgentState {
 fn log_health_change(last: &mut Option<MemberHealth>, current: MemberHealth) {
     let summary = |health: &MemberHealth| (health.state.code(), health.healthy);
     if last.as_ref().map(summary) != Some(summary(&current)) {
-        log::info(
+        let (level, reason) = summarize_health(&current.state);
+        log::event(
+            level,
             "health.changed",
-            &[("code", &current.state.code()), ("healthy", &current.healthy), ("reason", &current.state)],
+            &[("code", &current.state.code()), ("healthy", &current.healthy), ("reason", &reason)],
         );
         *last = Some(current);
     }
+}
+
+/// Returns the level and the reason with which `health.changed` logs a state. The states of a normal start or stop are
+/// `Info`.
+fn summarize_health(state: &HealthState) -> (LogLevel, String) {
+    let level = match state {
+        // The supervisor's status is long and can advise a forced bootstrap. The supervisor logs its own reason.
+        HealthState::ServerStopped(_) => return (LogLevel::Info, "mariadbd is not running".to_owned()),
+        HealthState::Inconsistent
+        | HealthState::WsrepOff
+        | HealthState::NilStateUuid
+        | HealthState::NonPrimary(_)
+        | HealthState::DiskFault(_)
+        | HealthState::WritesStalled(_)
+        | HealthState::AccessDenied => LogLevel::Error,
+        HealthState::Disconnected
+        | HealthState::NotReady
+        | HealthState::ReadOnly
+        | HealthState::RejectingQueries
+        | HealthState::RecentlyStalled
+        | HealthState::Unresponsive
+        | HealthState::TooManyConnections
+        | HealthState::SqlError(_)
+        | HealthState::NoWsrepStatus
+        | HealthState::Unreachable => LogLevel::Warn,
+        _ => LogLevel::Info,
+    };
+    (level, state.to_string())
 }
 
 /// Answers a health check. Unauthenticated clients get only the health code, because the full message can contain
@@ -491,5 +522,18 @@ async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody
         Ok(Ok(found)) => Json(ReplicationCheckResponse { found }).into_response(),
         Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),
         Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn health_changes_are_logged_by_severity_and_without_advice() {
+        let states = [HealthState::Joining, HealthState::Unresponsive, HealthState::Inconsistent];
+        assert_eq!(states.map(|state| summarize_health(&state).0), [LogLevel::Info, LogLevel::Warn, LogLevel::Error]);
+        let waiting = HealthState::ServerStopped("to force a bootstrap, add --accept-missing mysql/2".into());
+        assert_eq!(summarize_health(&waiting).1, "mariadbd is not running");
     }
 }

@@ -68,7 +68,7 @@ pub fn supervise_garbd(
     loop {
         // Report a failed iteration and keep going: the cluster may need this vote at any moment.
         if let Err(e) = supervisor.tick() {
-            supervisor.publish_status("arbitrator.failed", &format!("{e:#}"), None);
+            supervisor.publish_failure(&format!("{e:#}"));
         }
         match stop.recv_timeout(TICK_INTERVAL) {
             Err(RecvTimeoutError::Timeout) => {}
@@ -95,7 +95,7 @@ impl ArbitratorSupervisor {
                 let reason = format!(
                     "backing off for {backoff_delay:?}: garbd exited {crashes} times in a row; then {decision}"
                 );
-                self.publish_status("arbitrator.decided", &reason, None);
+                self.publish_status(&reason, None);
                 return Ok(());
             }
             ArbitratorDecision::Stop(reason) => {
@@ -106,7 +106,7 @@ impl ArbitratorSupervisor {
             ArbitratorDecision::StayStopped(_) | ArbitratorDecision::KeepRunning(_) => {}
         }
         let running = self.garbd.as_mut().map(|(garbd, _)| garbd.poll_status(self.config.garbd.galera_port));
-        self.publish_status("arbitrator.decided", &decision.to_string(), running);
+        self.publish_status(&decision.to_string(), running);
         Ok(())
     }
 
@@ -119,7 +119,7 @@ impl ArbitratorSupervisor {
             }
             return;
         }
-        log::warn("garbd.exited", &[("status", &garbd.exit_status()), ("last_log_line", &garbd.last_log_line())]);
+        log::error("garbd.exited", &[("status", &garbd.exit_status()), ("last_log_line", &garbd.last_log_line())]);
         self.garbd = None;
         self.increase_backoff();
     }
@@ -152,16 +152,25 @@ impl ArbitratorSupervisor {
         match garbd_kill_reason(&garbd.poll_status(self.config.garbd.galera_port), reason) {
             None => garbd.stop_gracefully(self.config.stop_timeout).context("could not stop garbd gracefully"),
             Some(reason) => {
-                log::info("garbd.killed", &[("reason", &reason)]);
+                log::warn("garbd.killed", &[("reason", &reason)]);
                 garbd.kill().context("could not kill garbd")
             }
         }
     }
 
-    /// Updates the status that the HTTP API serves, and logs `event` if `message` has changed.
-    fn publish_status(&mut self, event: &str, message: &str, running: Option<GarbdState>) {
+    /// Publishes an error as the status, and logs it unless it repeats the last message.
+    fn publish_failure(&mut self, reason: &str) {
+        if self.last_logged_message != reason {
+            log::error("arbitrator.step_failed", &[("reason", &reason)]);
+            reason.clone_into(&mut self.last_logged_message);
+        }
+        self.publish_status(reason, None);
+    }
+
+    /// Updates the status that the HTTP API serves, and logs `message` if it has changed.
+    fn publish_status(&mut self, message: &str, running: Option<GarbdState>) {
         if self.last_logged_message != message {
-            log::info(event, &[("message", &message)]);
+            log::info("arbitrator.decided", &[("message", &message)]);
             message.clone_into(&mut self.last_logged_message);
         }
         if let Ok(mut shared_status) = self.shared_status.lock() {

@@ -106,7 +106,7 @@ fn run_arbitrator(config: ArbitratorConfig) -> Result<()> {
     std::thread::Builder::new().name("agent".into()).spawn(move || {
         // The vote matters more than the status API, so log the failure and keep running.
         if let Err(e) = api::serve(&api_config, api_status) {
-            log::error("agent.failed", &[("reason", &format!("{e:#}"))]);
+            log::error("arbitrator.api_failed", &[("reason", &format!("{e:#}"))]);
         }
     })?;
     supervisor::supervise_garbd(config, status, &stopped)

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use host::log::LogLevel;
+
 /// The HAProxy frontends that accept SQL clients.
 const CLIENT_FRONTENDS: [&str; 3] = ["mariadb", "inactive", "readers"];
 
@@ -60,6 +62,18 @@ pub fn parse_haproxy_state(table: &str, statistics: &str) -> HaproxySnapshot {
 }
 
 impl HaproxySnapshot {
+    /// Returns the log level and the reason for a change of the writer, judged by the state of the `previous` writer.
+    pub fn explain_writer_change(&self, previous: Option<u32>) -> (LogLevel, &'static str) {
+        match self.servers.iter().find(|s| s.backend == "mariadb" && Some(s.server_id) == previous) {
+            None => (LogLevel::Info, "there was no writer"),
+            Some(server) if server.is_draining => (LogLevel::Info, "switchover: the previous writer is draining"),
+            Some(server) if server.is_up => {
+                (LogLevel::Info, "the previous writer is up; another proxy may have moved it")
+            }
+            Some(_) => (LogLevel::Warn, "failover: the previous writer failed its health check"),
+        }
+    }
+
     /// Returns the server that should be the writer while a member is draining, if the stick table does not already
     /// name it. HAProxy would choose the same server, but only when the next client connects.
     pub fn switchover_target(&self, saved_writer: Option<u32>) -> Option<u32> {
@@ -187,6 +201,20 @@ mod tests {
             ("", STATISTICS.replace("DOWN", "NOLB"), Some(2)),
         ] {
             assert_eq!(parse_haproxy_state(table, &statistics).switchover_target(Some(2)), expected, "{statistics}");
+        }
+    }
+
+    #[test]
+    fn only_a_failover_is_logged_as_a_warning() {
+        let snapshot = parse_haproxy_state(TABLE, &STATISTICS.replace("4,UP", "4,NOLB"));
+        for (previous, level, reason) in [
+            (None, LogLevel::Info, "there was no writer"),
+            (Some(1), LogLevel::Info, "switchover"),
+            (Some(2), LogLevel::Info, "the previous writer is up"),
+            (Some(3), LogLevel::Warn, "failover"),
+        ] {
+            let actual = snapshot.explain_writer_change(previous);
+            assert!(actual.0 == level && actual.1.starts_with(reason), "{previous:?}: {actual:?}");
         }
     }
 

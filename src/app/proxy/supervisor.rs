@@ -63,7 +63,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
             _ => return stop_haproxy(master),
         }
         if !master.is_alive() {
-            log::warn("proxy.haproxy_exited", &[("pid", &master.pid), ("log", &"haproxy.err.log")]);
+            log::error("proxy.haproxy_exited", &[("pid", &master.pid), ("log", &"haproxy.err.log")]);
             return Ok(ProgramExit::Failed);
         }
         monitor.poll();
@@ -163,7 +163,12 @@ impl HaproxyMonitor<'_> {
             return;
         };
         let from = self.saved_writer.map_or("none", |w| self.config.member_name(w));
-        log::info("proxy.writer", &[("from", &from), ("to", &self.config.member_name(writer))]);
+        let (level, reason) = snapshot.explain_writer_change(self.saved_writer);
+        log::event(
+            level,
+            "proxy.writer",
+            &[("from", &from), ("to", &self.config.member_name(writer)), ("reason", &reason)],
+        );
         match save_writer_id(self.config, Some(writer)) {
             Ok(()) => self.saved_writer = Some(writer),
             Err(e) => log::error("proxy.writer_save_failed", &[("reason", &format!("{e:#}"))]),

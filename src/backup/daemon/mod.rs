@@ -77,6 +77,18 @@ pub fn run_daemon(context: &BackupContext, config: &Path) -> Result<ProgramExit>
     })
 }
 
+fn log_archive_state(state: &BinlogArchiveState) {
+    let log_paused = |reason: &str| log::warn("binlog_archive.paused", &[("reason", &reason)]);
+    match state {
+        BinlogArchiveState::Archiving => log::info("binlog_archive.active", &[]),
+        BinlogArchiveState::Off | BinlogArchiveState::Standby => log::info("binlog_archive.standby", &[]),
+        BinlogArchiveState::NoBackup => log_paused("waiting for the first full backup"),
+        BinlogArchiveState::BinlogGap { .. } => log_paused("this member's binlog lacks the next transactions"),
+        BinlogArchiveState::LocalSchemaChange { .. } => log_paused("RSU schema change; waiting for a new full backup"),
+        BinlogArchiveState::Failed { reason } => log::error("binlog_archive.failed", &[("reason", reason)]),
+    }
+}
+
 impl BackupDaemon<'_> {
     fn lock_state(&self) -> MutexGuard<'_, BackupDaemonState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -116,7 +128,7 @@ impl BackupDaemon<'_> {
                 state.archived_until = Some(started_at);
             }
             if std::mem::discriminant(&new_state) != std::mem::discriminant(&state.archive_state) {
-                log::info("backup.archive_state", &[("state", &new_state)]);
+                log_archive_state(&new_state);
             }
             state.archive_state = new_state;
             drop(state);

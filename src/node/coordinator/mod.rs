@@ -567,7 +567,9 @@ impl CoordinatorRuntime {
         self.progress.print_block(&member_table::render_member_table(peers));
         match self.evaluate_proof(peers, FenceCheck::AssumeFenced) {
             Err(refusal) => {
-                let advice = advise_forced_bootstrap(&self.cluster, peers, &refusal).filter(|_| self.force.is_none());
+                // An automatic bootstrap reports to the log, which must not advise a forced bootstrap.
+                let advice = advise_forced_bootstrap(&self.cluster, peers, &refusal)
+                    .filter(|_| self.force.is_none() && self.journal.is_none());
                 let stopped =
                     self.force.is_none() && peers.iter().any(|peer| peer.poll_result == PollResult::ConnectionRefused);
                 Some(BootstrapExitReport::refused(output::no_proof_message(&refusal, advice.as_ref(), stopped)))

@@ -186,9 +186,7 @@ impl SupervisorRuntime {
                 self.journal.record_event("bootstrap.started", json!({ "epoch": epoch }))
             }
             TransitionLogEvent::ManualBootstrapRecorded(epoch) => {
-                let fields: [(&str, &dyn std::fmt::Display); 2] =
-                    [("start_seqno", &epoch.start_seqno), ("proof", &epoch.proof)];
-                log::warn("bootstrap.manual", &fields);
+                log::warn("bootstrap.manual", &[("start_seqno", &epoch.start_seqno), ("proof", &epoch.proof)]);
                 self.journal.record_event("bootstrap.manual", json!({ "epoch": epoch }));
             }
             TransitionLogEvent::EpochHistoryReplaced { own, adopted } => {

@@ -28,7 +28,7 @@
 //! - Probes: `startup_probe`, `abort_stalled_donation`, `isolate_before_stop`.
 //! - Control socket: `request_handoff` queues requests, and `control_request_handlers` handles them.
 //! - Data directory: `quarantine_before_sst`, `abandon_or_restore_data`, `sst_fsync`, `gra_log_cleanup`.
-//! - Other duties: `auto_bootstrap`, `maintenance`, `cert_reload`.
+//! - Other duties: `auto_bootstrap`, `maintenance`, `cert_reload`, `decision_log`.
 
 mod abandon_or_restore_data;
 mod abort_stalled_donation;
@@ -37,6 +37,7 @@ mod binlog_limit;
 mod cert_reload;
 mod child;
 mod control_request_handlers;
+mod decision_log;
 mod executor;
 mod gra_log_cleanup;
 mod isolate_before_stop;
@@ -307,7 +308,7 @@ impl SupervisorRuntime {
     /// and the step is retried.
     fn handle_error(&mut self, error: &anyhow::Error) -> Option<ProgramExit> {
         let reason = format!("{error:#}");
-        log::error("failed", &[("phase", &format!("{:?}", self.phase())), ("reason", &reason)]);
+        log::error("step.failed", &[("phase", &format!("{:?}", self.phase())), ("reason", &reason)]);
         match &self.stage {
             SupervisorStage::Running(_) | SupervisorStage::Stopping(_) => None,
             SupervisorStage::PreparingDatadir

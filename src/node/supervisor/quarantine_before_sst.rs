@@ -49,11 +49,16 @@ impl SupervisorRuntime {
                 if let SupervisorStage::Waiting { join_refusal, .. } = &mut self.stage {
                     *join_refusal = Some(reason.clone());
                 }
-                log::warn("data.quarantine_failed", &[("reason", &reason)]);
+                // Only the status advises discarding the data. A log line is read after the advice has expired.
+                log::error("data.quarantine_failed", &[("reason", &reason.trim_end_matches(&discard_advice()))]);
             }
         }
         Ok(())
     }
+}
+
+fn discard_advice() -> String {
+    format!(". Free disk space, or discard the data: `{ABANDON_DATA_COMMAND} --delete`")
 }
 
 fn quarantine_if_space_allows(datadir: &DataDir, free_bytes: u64) -> Result<PathBuf> {
@@ -62,10 +67,10 @@ fn quarantine_if_space_allows(datadir: &DataDir, free_bytes: u64) -> Result<Path
     anyhow::ensure!(
         free_bytes > data_bytes + data_bytes / 10,
         "this member's data must be quarantined before an SST, because the cluster may lack some of its commits. The \
-         data takes {} MiB, and {} MiB are free. Free disk space, or discard the data: \
-         `{ABANDON_DATA_COMMAND} --delete`",
+         data takes {} MiB, and {} MiB are free{}",
         data_bytes >> 20,
-        free_bytes >> 20
+        free_bytes >> 20,
+        discard_advice()
     );
     datadir.quarantine(&format!("{QUARANTINE_PREFIX}{}", log::now_rfc3339().replace([':', '.'], "-")))
 }

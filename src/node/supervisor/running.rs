@@ -23,6 +23,7 @@ use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPo
 use serde_json::json;
 
 use super::child::ChildHandle;
+use super::decision_log::{summarize_wait, unreachable_and_stopped_peers, wait_level};
 use super::executor::log_persist_failure;
 use super::shutdown::{ShutdownAwaitingDrain, StopAwaitingProbe};
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
@@ -49,6 +50,8 @@ pub(super) struct RunningServer {
     pub(super) pending_stop: Option<StopAwaitingProbe>,
     /// Explains why the supervisor is not yet acting on a loss of quorum. Shown in the status.
     non_primary_wait_reason: Option<String>,
+    /// Whether `quorum.lost` was logged since this member was last in a primary component.
+    is_quorum_loss_logged: bool,
     /// Explains why a server that should be aborted is left running (maintenance mode). Shown in the status.
     abort_blocked_reason: Option<String>,
 }
@@ -67,6 +70,7 @@ impl RunningServer {
             pending_leave: None,
             pending_stop: None,
             non_primary_wait_reason: None,
+            is_quorum_loss_logged: false,
             abort_blocked_reason: None,
         }
     }
@@ -245,6 +249,13 @@ impl SupervisorRuntime {
         if self.is_start_fenced() || self.is_stop_requested() {
             return Ok(());
         }
+        if let SupervisorStage::Running(running) = &mut self.stage
+            && !running.is_quorum_loss_logged
+        {
+            running.is_quorum_loss_logged = true;
+            let (unreachable, stopped) = unreachable_and_stopped_peers(statuses);
+            log::error("quorum.lost", &[("unreachable", &unreachable), ("stopped", &stopped)]);
+        }
         let own = self.observe_self_with((SqlProbe::Open { latency_ms: 0 }, Some(wsrep)));
         let decision =
             decide_without_primary(&self.config.cluster, self.config.auto_recovery, &self.local_member, &own, statuses);
@@ -253,7 +264,7 @@ impl SupervisorRuntime {
             if let SupervisorStage::Running(running) = &mut self.stage
                 && running.non_primary_wait_reason.as_ref() != Some(&reason)
             {
-                log::info("quorum.lost", &[("decision", &reason)]);
+                log::event(wait_level(wait), "recovery.waiting", &[("reason", &summarize_wait(wait))]);
                 running.non_primary_wait_reason = Some(reason);
             }
         }
@@ -304,6 +315,7 @@ impl SupervisorRuntime {
                     json!({ "state": state, "primary": primary, "size": size, "conf_id": conf_id, "members": members });
                 self.journal.record_event("view.changed", view);
                 running.non_primary_wait_reason = None;
+                running.is_quorum_loss_logged &= !primary;
             }
             (RunningLogEvent::Synced(seeded), Some(wsrep)) => {
                 log::info("synced", &[("size", &wsrep.cluster_size), ("seeded", &seeded.join(", "))]);

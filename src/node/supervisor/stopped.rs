@@ -8,6 +8,7 @@ use anyhow::Result;
 use galera::log_markers::is_state_transfer_required;
 use host::agent_api::client::AgentClient;
 use host::clock::boot_uuid;
+use host::log::LogLevel;
 use host::processes::{ProcessHandle, find_mariadbd, kill_orphaned_sst_processes};
 use host::{log, mariadbd, offline_position, startup_setup};
 use protocol::maintenance::BlockedByMaintenance;
@@ -25,6 +26,7 @@ use protocol::types::process_and_crashes::ServerProcess;
 use serde_json::json;
 
 use super::child::ChildHandle;
+use super::decision_log::summarize_decision;
 use super::executor::new_epoch_stamp;
 use super::isolate_before_stop::was_isolated_for_shutdown;
 use super::running::RunningServer;
@@ -190,7 +192,7 @@ impl SupervisorRuntime {
         self.poll_with_causal_read = matches!(&decision, StartDecision::RetryJoin(JoinRefused::NotAppliedYet { .. }));
         if let Some(backoff) = self.stopped_state.active_backoff(&decision, self.fence.is_some(), Instant::now()) {
             let message = backoff.describe_wait(&decision, &self.config.mariadb.error_log);
-            self.log_decision_if_changed(&message, &message);
+            self.log_decision_if_changed(&message, &message, (LogLevel::Warn, message.clone()));
             return Ok(());
         }
         // Omit the "wait:" prefix from the status text, because the phase already says so.
@@ -199,9 +201,10 @@ impl SupervisorRuntime {
             StartDecision::RetryJoin(reason) => Some(reason.to_string()),
             _ => None,
         };
+        let summary = summarize_decision(&decision);
         match wait_reason {
-            Some(reason) => self.log_decision_if_changed(&format!("wait: {reason}"), &reason),
-            None => self.log_decision_if_changed(&decision.to_string(), &decision.to_string()),
+            Some(reason) => self.log_decision_if_changed(&format!("wait: {reason}"), &reason, summary),
+            None => self.log_decision_if_changed(&decision.to_string(), &decision.to_string(), summary),
         }
         if let SupervisorStage::Waiting { join_refusal, .. } = &mut self.stage {
             *join_refusal = match &decision {
@@ -239,13 +242,13 @@ impl SupervisorRuntime {
         format!("{wait}{}", advice.map_or(String::new(), |advice| format!(". {advice}")))
     }
 
-    /// Updates the status text to `shown` and logs the start decision, unless the text is unchanged.
-    fn log_decision_if_changed(&mut self, decision: &str, shown: &str) {
+    /// Updates the status text to `shown`, journals `decision` and logs its summary, unless the text is unchanged.
+    fn log_decision_if_changed(&mut self, decision: &str, shown: &str, (level, summary): (LogLevel, String)) {
         if let SupervisorStage::Waiting { detail, .. } = &mut self.stage
             && detail != shown
         {
             *detail = shown.to_owned();
-            log::info("start.decided", &[("decision", &decision)]);
+            log::event(level, "start.decided", &[("decision", &summary)]);
             self.journal.record_event("start.decided", json!({ "decision": decision }));
         }
     }

@@ -1,0 +1,165 @@
+# The meaning of each log event, by section of docs/src/reference/log-events.md. spec/jobs/log_events_spec.rb takes the
+# levels and fields from the source code. If the code chooses the level at run time, the text must say how.
+All programs:
+  PROGRAM.already_running: The program was started while another copy was running. The new copy exits.
+  PROGRAM.failed: The program exits because of an error.
+  PROGRAM.started: The program has started.
+  certificates.reload_failed: Changed TLS certificates could not be loaded.
+  certificates.reloaded: Changed TLS certificates were loaded without a restart.
+  config.unusable: A job is being stopped although its configuration cannot be read.
+  hook.failed: An operator hook failed or timed out.
+  hook.output: An operator hook printed this line.
+  hook.succeeded: An operator hook succeeded.
+  journal.failed: An event could not be written to the journal.
+  server.query_failed: "`galera-ctl upgrade-check` could not query `mariadbd`."
+
+"Supervisor: start and join":
+  data.changed: The data directory changed while `mariadbd` was stopped. The supervisor recovers the position again.
+  data.fsync_failed: The files of an SST could not be flushed to disk.
+  data.fsynced: The files of an SST were flushed to disk.
+  datadir.initialized: The supervisor created an empty data directory.
+  donor.chosen: Only the listed members may be the donor, because the others are blocked, lack tables or run a newer MariaDB.
+  donor.incomplete: Every usable donor is missing tables.
+  donor.preferred: The listed members are tried first as the donor.
+  error_log.fsync_failed: MariaDB's error log could not be flushed to disk.
+  mariadbd.adopted: The supervisor took over a `mariadbd` that was already running.
+  mariadbd.started: The supervisor started `mariadbd`.
+  position.found: The supervisor finished checking the position of the data on disk.
+  position.regressed: The position on disk is lower than a position that this member reached earlier. The disk has lost transactions.
+  position_recovery.killed: Another process killed the position recovery. The supervisor retries.
+  post_sync.failed: A step after the member became Synced failed, such as creating the seeded users.
+  seeded: The supervisor applied changes to the seeded databases and users.
+  sql.open: "`mariadbd` accepts SQL connections."
+  sst.aborted: This donor aborted an SST that had stalled.
+  sst.cleanup_failed: The PID files of an earlier SST could not be removed.
+  sst.orphaned: The supervisor killed SST processes that an earlier `mariadbd` left behind.
+  start.decided: The supervisor decided whether to join, bootstrap or wait. ERROR if an operator must act. WARN if no bootstrap is provably safe, all donors are blocked or a restart is delayed. Otherwise INFO.
+  start.open_files_limited: The limit on open files is lower than requested.
+  state.rebuilt: The member state file was unreadable and has been rebuilt.
+  state.save_failed: The member state file could not be written.
+  step.failed: A local step failed, for example because a disk is full. A running `mariadbd` keeps running.
+  synced: The member is Synced in a primary component.
+  tc_log.quarantined: A corrupt `tc.log` was moved away so that `mariadbd` can start.
+  upgrade.corrupt_tables_dropped: The supervisor dropped corrupt system tables so that `mariadb-upgrade` can recreate them.
+  upgrade.done: "`mariadb-upgrade` finished."
+  upgrade.failed: The upgrade of the system tables failed.
+  upgrade.log_settings_restore_failed: The query log settings could not be restored after `mariadb-upgrade`.
+  upgrade.orphan_killed: The supervisor killed a `mariadb-upgrade` that an earlier supervisor left behind.
+  upgrade.yielded_to_applier: The supervisor stopped `mariadb-upgrade` because the upgrade blocked replication.
+  view.changed: The member's Galera state or the membership of its component changed.
+  view.reset: The seqno in `mysql.wsrep_cluster` was ahead of the data. The supervisor reset that seqno so that `mariadbd` can start.
+  view.reset_failed: The seqno in `mysql.wsrep_cluster` could not be reset.
+
+"Supervisor: recovery":
+  auto_bootstrap.failed: An automatic bootstrap failed or was refused.
+  auto_bootstrap.started: This member started to coordinate an automatic bootstrap.
+  auto_bootstrap.succeeded: An automatic bootstrap finished.
+  bootstrap.manual: The supervisor detected a bootstrap that this release did not perform.
+  coordinator.member_status: One row of the member table on which an automatic bootstrap is based.
+  coordinator.step: An automatic bootstrap made progress.
+  epoch_history.replaced: This member was started manually, and adopted the epoch history of the members that it joined.
+  fence.expired: A fence expired before its coordinator released it.
+  fence.granted: An operation such as a bootstrap fenced this member.
+  fence.released: An operation released its fence on this member.
+  fence.unreadable: The stored fence could not be read.
+  incident.save_failed: The incident report before a recovery could not be saved. The recovery continues.
+  maintenance.override: An operator allowed this member to start during maintenance mode.
+  operation.start: The operation that fenced this member told the member to start.
+  promoted: The running member became primary without a restart.
+  promotion.aborted: The supervisor stopped trying to make the running member primary.
+  promotion.refused: Galera refused to make the running member primary. The supervisor retries.
+  quorum.lost: The member has no quorum and rejects queries. The fields list the peers that are unreachable or stopped.
+  recovery.waiting: The member has no quorum and waits for the given reason. ERROR if an operator must act. WARN if no bootstrap is provably safe. Otherwise INFO.
+  request.canceled: A request to the supervisor timed out before the supervisor handled it.
+  request.failed: A request to the supervisor failed.
+
+"Supervisor: data and disk space":
+  binlog.kept: The binlogs exceed `binlog.max_disk_percent`, but are kept because they are not archived yet.
+  binlog.purge_failed: Old binlogs could not be deleted.
+  binlog.purged: The oldest binlogs were deleted to stay within `binlog.max_disk_percent`.
+  binlog.purged_unarchived: Unarchived binlogs were deleted because the disk was about to fill. Point-in-time recovery has a gap until the next full backup.
+  data.abandoned: An operator told this member to abandon its data and rejoin.
+  data.delete_failed: An abandoned data directory could not be deleted.
+  data.quarantine_failed: The data directory could not be quarantined, so the member does not join.
+  data.quarantine_planned: The data directory will be quarantined, because an SST could overwrite data that the cluster lacks.
+  data.quarantined: The data directory was renamed and kept.
+  data.restored: The data directory was replaced with a restored backup.
+  gra_log_cleanup.failed: Old `GRA_*.log` files could not be deleted.
+
+"Supervisor: stop":
+  leave: The member starts to leave the cluster.
+  leave.clients_disconnected: Some clients were still connected when the drain ended.
+  leave.isolate_failed: The member could not isolate itself before it stopped.
+  leave.isolated: The member isolates itself before it stops, so that joiners without complete data do not stay primary.
+  leave.marker_write_failed: The file that records the isolation could not be updated.
+  leave.notify_failed: A peer could not be told that this member left. This is expected if the peer is stopped.
+  leave.retried: An attempt to isolate the member failed. The supervisor retries.
+  leave.transfer_aborted: The supervisor aborted an incoming state transfer in order to stop.
+  mariadbd.crashed: "`mariadbd` exited unexpectedly."
+  mariadbd.killed: The supervisor killed `mariadbd` because the shutdown timed out or stalled.
+  mariadbd.left_running: The supervisor would have stopped `mariadbd`, but maintenance mode prevents the stop.
+  mariadbd.stopped: "`mariadbd` has stopped."
+  mariadbd.stopping: The supervisor signaled `mariadbd` to stop.
+  signal.send_failed: A signal could not be sent to `mariadbd`.
+  stop.canceled: A pending stop was canceled because the member reached a primary component.
+
+Agent:
+  agent.accept_failed: The HTTP server could not accept a connection.
+  agent.listening: The agent's HTTP server is ready.
+  diagnosis.changed: Two polls confirmed a new cluster diagnosis. INFO if the cluster is healthy or new. WARN if the cluster is degraded or recovering. Otherwise ERROR.
+  draining.changed: The proxies were told to stop or resume sending new clients to this member.
+  health.changed: The member's health check result changed. ERROR for faults such as lost quorum, inconsistent data or stalled writes. WARN if a running `mariadbd` is otherwise unusable. INFO for a normal start or stop.
+  hook.spawn_failed: The `on-diagnosis` hooks could not be started.
+  maintenance.expired: Maintenance mode is still on after its planned end.
+  maintenance.file_quarantined: An unreadable maintenance file was moved away and replaced.
+  maintenance.off: Maintenance mode was turned off.
+  maintenance.on: Maintenance mode was turned on. Automatic recovery is paused.
+  maintenance.save_failed: The maintenance file could not be written.
+  schema.read_failed: The agent could not read the table definitions that it compares between members.
+  session.kill_failed: An idle session that blocks the cluster could not be ended.
+  session.killed: The agent ended an idle session whose table lock blocked the cluster.
+
+Proxy:
+  proxy.adopted: The proxy took over an HAProxy that was already running.
+  proxy.full: A port reached its connection limit. New clients wait.
+  proxy.full_cleared: A port is below its connection limit again.
+  proxy.haproxy_exited: HAProxy exited unexpectedly. monit restarts the proxy.
+  proxy.killed: HAProxy did not stop in time and was killed.
+  proxy.peer_down: Another proxy is disconnected, so the two proxies can choose different writers.
+  proxy.peer_up: Another proxy has reconnected.
+  proxy.peers_update_failed: The list of the other proxies' addresses could not be updated.
+  proxy.peers_updated: The list of the other proxies' addresses changed.
+  proxy.poll_failed: HAProxy's admin socket did not respond. This is expected briefly during a start or reload.
+  proxy.sessions_close_failed: Sessions on the wrong member could not be closed.
+  proxy.sessions_closed: The proxy closed sessions that were on the wrong member after the writer changed.
+  proxy.starting: The proxy starts HAProxy with the given writer.
+  proxy.stopping: The proxy stops HAProxy.
+  proxy.writer: The writer changed. WARN for a failover. Otherwise INFO.
+  proxy.writer_change_failed: The proxy could not set the new writer during a switchover.
+  proxy.writer_save_failed: The writer could not be saved for the next start.
+
+Arbitrator:
+  arbitrator.api_failed: The arbitrator's HTTP server stopped. The arbitrator keeps voting.
+  arbitrator.decided: The arbitrator decided whether to join, stay or leave.
+  arbitrator.step_failed: The arbitrator could not start or stop `garbd`, and retries.
+  garbd.adopted: The arbitrator took over a `garbd` that was already running.
+  garbd.exited: "`garbd` exited unexpectedly."
+  garbd.killed: The arbitrator killed `garbd` instead of stopping it gracefully.
+  garbd.started: The arbitrator started `garbd`.
+  garbd.stopping: The arbitrator stops `garbd`.
+
+Backup:
+  backup.binlog_unreadable: A local binlog could not be read.
+  backup.done: A scheduled backup or verification succeeded.
+  backup.due: A scheduled backup or verification starts.
+  backup.failed: A scheduled backup or verification failed.
+  backup.leftovers_removed: The backup job tried to remove the temporary files of an interrupted task.
+  backup.list_failed: The backups in the repository could not be listed.
+  backup.spawn_failed: A scheduled backup or verification could not be started.
+  backup.status_write_failed: The backup status could not be written for the agent.
+  binlog_archive.active: This member archives the cluster's binlogs.
+  binlog_archive.failed: This member failed to archive binlogs.
+  binlog_archive.paused: This member cannot archive binlogs, usually until the next full backup.
+  binlog_archive.standby: This member does not archive binlogs, because another member does or this member is not ready.
+  chown.failed: A backup directory could not be prepared as root. This is expected on some network file systems.
+  scratch.orphaned: The backup job killed a temporary `mariadbd` that an earlier task left behind.

@@ -34,6 +34,8 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     report = observation(0)['arbitrators'].first
     expect(report['status']).to include('name' => arbitrator, 'group_name' => 'galera', 'component' => { 'is_primary' => true, 'voter_count' => 3 })
     expect(lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', "http://#{lab.address(arbitrator)}:9200/v1/arbitrator").out).to eq('401')
+    expect(http(arbitrator, '/metrics', from: 0).last).to include('mariadb_galera_arbitrator_voting{deployment="mariadb-galera",cluster="galera",member="arbitrator/0"} 1')
+    expect(metrics(0)).to include('mariadb_galera_peer_voting{peer="arbitrator/0"} 1')
     write(0, 'with an arbitrator')
   end
 

@@ -38,7 +38,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(extra_store_entries(2)).to eq([])
     wait('the warning to clear') { warning_codes.grep(/Backup/).empty? }
     expect(ctl(0, 'status').text).to include("The newest verified backup is #{manifest['name']}")
-    expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_verified 1/)
+    expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_verified\{.*\} 1/)
   end
 
   it 'passes the verify errand on a member that never saw the verification running' do

@@ -72,7 +72,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
     wait('commits to be at risk') { forecast_case.call('power').dig('commit_loss', 'type') == 'not_synced' }
     worst = ['{failure="vm"} 0', '{failure="power"} 1', '{failure="power_and_disk"} 2', '_loses_commits{failure="power"} 1']
-    wait('the forecast metrics') { http(0, '/metrics').last.then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
+    wait('the forecast metrics') { metrics(0).then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
 
     expect(forecast_case.call('vm', 'mysql/2')).to include('during_failure' => { 'type' => 'keeps_quorum' }, 'rejoins' => { 'mysql/2' => { 'type' => 'ist' } })
     before = log(2, 'mariadb/mariadb.err.log').size

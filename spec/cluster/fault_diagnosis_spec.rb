@@ -151,7 +151,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
       wait_healthy
     end
     expect_diagnosis('Healthy', 0, warnings: %w[RepeatedCrashes], messages: [%r{mysql/1: mariadbd crashed \d+ times within \d+ s, last exit signal: 9}])
-    crashes = http(1, '/metrics').last[/^mariadb_galera_crashes_total (\d+)/, 1].to_i
+    crashes = metrics(1)[/^mariadb_galera_crashes_total (\d+)/, 1].to_i
     expect(crashes).to be >= 3
   end
 

@@ -142,13 +142,12 @@ RSpec.describe 'job proxy', type: :rendering do
         ip link set lo up
         haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
         get() { curl --silent --output /dev/null --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --write-out '%{http_code} ' "$@" "http://127.0.0.1:8080/$page"; }
-        for page in '' metrics; do get --user "proxy:$PASSWORD"; get --user "proxy:$PASSWORD."; get; done
-        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics | grep -cF -e 'haproxy_backend_status{proxy="mariadb",state="UP"}' \\
-          -e 'haproxy_server_current_sessions{proxy="mariadb",server="mysql-0"}' # used by the alert rules and the dashboard
+        for page in '' metrics metrics/haproxy; do get --user "proxy:$PASSWORD"; get --user "proxy:$PASSWORD."; get; done
+        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics/haproxy | grep -cF 'haproxy_backend_status{proxy="mariadb",state="UP"}'
         kill $haproxy; wait $haproxy
       SH
       output, = Open3.capture2({ 'CONFIG' => path, 'PASSWORD' => password }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
-      expect(output).to eq("200 401 401 200 401 401 2\n"), password
+      expect(output).to eq("#{'200 401 401 ' * 3}1\n"), password
     end
   end
 
@@ -174,6 +173,21 @@ RSpec.describe 'job proxy', type: :rendering do
     SH
     output, = Open3.capture2('timeout', '60', 'unshare', '--net', 'bash', '-c', script, @directory)
     expect(output.lines(chomp: true)).to eq(['none 0 Writer: none', 'mysql/2 0 Writer: mysql/2', 'mysql/1 2 Writer: mysql/1', 'none 2 Writer: none'])
+  end
+
+  it 'labels every metric with the deployment, the cluster and the proxy' do
+    spec = instance_spec_from(proxy_link, 0).merge('deployment' => 'orders')
+    path = install_job({ 'stats' => { 'password' => 'x' } }, links: links(mariadb: { 'cluster_name' => '100% "a"' }), spec: spec)
+    script = <<~SH
+      ip link set lo up
+      haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
+      curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --user proxy:x http://127.0.0.1:8080/metrics
+      kill $haproxy; wait $haproxy
+    SH
+    output, = Open3.capture2({ 'CONFIG' => path }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
+    samples = output.gsub('deployment="orders",cluster="100% \"a\"",member="proxy/0"', 'ID').lines.grep_v(/^# (HELP|TYPE) /)
+    expect(samples).to include("mariadb_galera_proxy_connections{ID} 0\n", "mariadb_galera_proxy_max_connections{ID} 225\n")
+    expect(samples.drop(2)).to all(match(%r{\Amariadb_galera_proxy_server_\w+\{ID,server="mysql/\d"\} [01]\n\z})).and have_attributes(size: 6)
   end
 
   # Covers: C2

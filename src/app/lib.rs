@@ -9,6 +9,7 @@
 //! - [`ctl`]: the subcommands of the operator tool `galera-ctl`.
 //! - [`proxy`]: `galera-proxy`, which supervises HAProxy and keeps all clients on a single writer.
 //! - [`arbitrator`]: `galera-arbitrator`, which supervises `garbd`.
+//! - [`metrics`]: the definitions and the text format of the Prometheus metrics.
 //! - [`smoke`]: `galera-smoke`, the smoke test errand.
 //! - [`post_deploy`]: the BOSH `post-deploy` hook. The other hooks are in `node::bosh_hooks`; this one needs
 //!   `diagnostics`, on which `node` must not depend.
@@ -17,6 +18,7 @@ pub mod agent;
 pub mod arbitrator;
 pub mod bin;
 pub mod ctl;
+pub mod metrics;
 pub mod post_deploy;
 pub mod proxy;
 pub mod smoke;

@@ -138,6 +138,11 @@ module ClusterSpec
     [status.to_i, lines.join.chomp]
   end
 
+  # Returns the agent's metrics without the labels that every sample has.
+  def metrics(instance, **options)
+    http(instance, '/metrics', **options).last.gsub(/deployment="[^"]+",cluster="[^"]+",member="[^"]+",?/, '').gsub('{}', '')
+  end
+
   def ctl(instance, *args, **options) = lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', *args, **options)
   # Returns {} if the agent does not answer.
   def observation(instance) = http(instance, '/v1/observation').then { |status, body| status == 200 ? JSON.parse(body) : {} }

@@ -44,6 +44,11 @@ impl ProxyStatusAndDrainTracker {
         state
     }
 
+    /// Returns the status of each proxy that has recently health-checked this member.
+    pub(super) fn proxy_statuses(&self) -> Vec<ProxyStatus> {
+        self.lock_and_expire().proxies.iter().map(|(_, status)| status.clone()).collect()
+    }
+
     /// Adds, renews or removes one operation's drain request. Returns `true` if the member starts or stops draining.
     fn set_draining(&self, operation_id: Option<Uuid>, on: bool) -> bool {
         let requests = &mut self.lock_and_expire().drain_requests;
@@ -77,8 +82,7 @@ impl ProxyStatusAndDrainTracker {
 }
 
 pub(super) async fn handle_list_proxies(State(agent): State<Arc<AgentState>>) -> Response {
-    Json(agent.client_drain.lock_and_expire().proxies.iter().map(|(_, status)| status).collect::<Vec<_>>())
-        .into_response()
+    Json(agent.client_drain.proxy_statuses()).into_response()
 }
 
 pub(super) async fn handle_drain_clients(

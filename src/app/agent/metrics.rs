@@ -3,552 +3,283 @@
 //! All values come from the latest observation and cluster poll, so a scrape causes no SQL queries or network calls.
 //! Labels have low cardinality; free-text messages are available only in the API and the logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::header::CONTENT_TYPE;
-use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use diagnostics::forecast::FailureForecast;
-use galera::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
+use galera::global_status::GlobalStatus;
 use host::agent_api::routes;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::MemberHealth;
-use protocol::types::observation::{Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
+use protocol::rules::switchover::{ProxyStatus, agreed_writer_index};
+use protocol::types::observation::{HostStatus, Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
 use protocol::types::position_status::PositionStatus;
 
 use super::cluster_poller::DiagnosedClusterPoll;
-use super::prometheus_text::{MetricType, MetricsWriter};
 use super::server::AgentState;
-
-/// The data from which a `/metrics` response is rendered.
-pub(super) struct MetricsInput<'a> {
-    pub(super) observation: &'a Observation,
-    pub(super) health: &'a MemberHealth,
-    pub(super) global_status: &'a GlobalStatus,
-    pub(super) observation_age_secs: f64,
-    pub(super) position_age_secs: f64,
-    pub(super) cluster_poll: Option<&'a DiagnosedClusterPoll>,
-}
+use crate::metrics::catalog;
+use crate::metrics::writer::{IdentityLabels, MetricsWriter};
 
 pub(super) fn routes() -> Router<Arc<AgentState>> {
     Router::new().route(routes::METRICS, get(handle_metrics))
 }
 
-async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> Response {
-    let cluster_poll = agent.latest_cluster_poll();
-    let text = match agent.latest_snapshot() {
-        Some(snapshot) => render_metrics(&MetricsInput {
-            observation: &snapshot.observation,
-            health: &agent.health(),
-            global_status: &snapshot.global_status,
-            observation_age_secs: snapshot.age().as_secs_f64(),
-            position_age_secs: snapshot.position_age().as_secs_f64(),
-            cluster_poll: cluster_poll.as_deref(),
-        }),
-        // No recent observation, so something on the VM is hanging. Report that, along with the agent's process
-        // metrics.
-        None => {
-            let mut writer = MetricsWriter::default();
-            writer.write_bool("mariadb_galera_observed", OBSERVED_HELP, false);
-            write_process_metrics(&mut writer);
-            writer.into_text()
-        }
-    };
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
-}
-
-const OBSERVED_HELP: &str = "Whether the agent has a recent observation of its member.";
-
-/// Renders all metrics in the Prometheus text format.
-pub(super) fn render_metrics(input: &MetricsInput) -> String {
-    let mut writer = MetricsWriter::default();
-    writer.write_bool("mariadb_galera_observed", OBSERVED_HELP, true);
-    let gauge = MetricType::Gauge;
-    let member = &input.observation.member;
-    let labels = [("cluster", member.cluster_name.as_str()), ("member", &member.name), ("version", &member.version)];
-    writer.write_sample(
-        gauge,
-        "mariadb_galera_info",
-        "Cluster name, member name and release version, as labels. Always 1.",
-        &labels,
-        1.0,
-    );
-    writer.write_number(
-        gauge,
-        "mariadb_galera_observation_age_seconds",
-        "Age of the agent's latest observation of this member, in seconds.",
-        Some(input.observation_age_secs),
-    );
-    let in_maintenance =
-        ClusterMaintenance::from_observations([input.observation]).active_for_member(&member.name).is_some();
-    writer.write_bool(
-        "mariadb_galera_maintenance",
-        "Whether maintenance mode is on for this member or the whole cluster.",
-        in_maintenance,
-    );
-    write_server_metrics(&mut writer, input);
-    write_mysqld_exporter_metrics(&mut writer, input);
-    write_supervisor_metrics(&mut writer, input.observation.supervisor.status());
-    write_galera_metrics(&mut writer, input);
-    write_host_metrics(&mut writer, input.observation);
-    if let Some(cluster_poll) = input.cluster_poll {
-        write_cluster_metrics(&mut writer, input, cluster_poll);
-    }
-    if let Some(forecast) = input.cluster_poll.and_then(|cluster_poll| cluster_poll.forecast.as_ref().ok()) {
-        write_forecast_metrics(&mut writer, forecast);
-    }
+async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
+    let (cluster, member) = (agent.member_config.cluster.name.as_str(), agent.member_config.instance.as_str());
+    let mut writer = MetricsWriter::new(IdentityLabels { deployment: &agent.deployment, cluster, member });
+    let snapshot = agent.latest_snapshot();
+    // Written even without an observation: the alert rules use these series to tell that the agent is scraped.
+    writer.write(catalog::OBSERVED, snapshot.is_some());
+    write_health_metrics(&mut writer, &agent.health());
     write_process_metrics(&mut writer);
-    writer.into_text()
+    if let Some(snapshot) = snapshot {
+        writer.write(catalog::OBSERVATION_AGE_SECONDS, snapshot.age().as_secs_f64());
+        writer.write(catalog::POSITION_AGE_SECONDS, snapshot.position_age().as_secs_f64());
+        if let Ok((own, _)) = agent.member_config.self_and_peers() {
+            let proxies = agent.client_drain.proxy_statuses();
+            writer.write(catalog::WRITER, is_writer(own.index, &snapshot.observation, &proxies));
+        }
+        write_observation_metrics(&mut writer, &snapshot.observation, &snapshot.global_status);
+        if let Some(cluster_poll) = agent.latest_cluster_poll() {
+            write_cluster_metrics(&mut writer, member, &cluster_poll);
+        }
+    }
+    writer
 }
 
-fn write_server_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
-    let observation = input.observation;
-    writer.write_bool(
-        "mariadb_galera_mariadbd_running",
-        "Whether mariadbd is running, not counting offline runs such as --wsrep-recover.",
-        observation.process.as_ref().is_some_and(|p| !p.is_offline_run),
-    );
-    writer.write_bool(
-        "mariadb_galera_sql_open",
-        "Whether the agent's latest new SQL connection to mariadbd succeeded.",
-        matches!(observation.sql, SqlProbe::Open { .. }),
-    );
-    let latency = match observation.sql {
-        SqlProbe::Open { latency_ms } => Some(latency_ms as f64 / 1000.0),
-        _ => None,
-    };
-    writer.write_number(
-        MetricType::Gauge,
-        "mariadb_galera_sql_seconds",
-        "Latency of the agent's latest new SQL connection to mariadbd, in seconds.",
-        latency,
-    );
-    writer.write_bool(
-        "mariadb_galera_healthy",
-        "Whether this member passes the health check and may receive clients.",
-        input.health.healthy,
-    );
-    writer.write_sample(
-        MetricType::Gauge,
-        "mariadb_galera_health",
-        "This member's health check result, in the code label. Always 1.",
-        &[("code", input.health.state.code())],
-        1.0,
-    );
-    writer.write_number(
-        MetricType::Gauge,
-        "mariadb_galera_consecutive_crashes",
-        "Number of mariadbd crashes since it was last Synced or deliberately stopped.",
-        Some(f64::from(observation.crashes.consecutive)),
-    );
-    writer.write_number(
-        MetricType::Counter,
-        "mariadb_galera_crashes_total",
-        "Number of mariadbd crashes since the agent started.",
-        Some(observation.crashes.total as f64),
-    );
+/// Returns whether all proxies use the member with this index as their writer. A failed member is not the writer,
+/// although the proxies name it until the next client connects.
+fn is_writer(index: u32, observation: &Observation, proxies: &[ProxyStatus]) -> bool {
+    agreed_writer_index(proxies) == Ok(Some(index))
+        && observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
 }
 
-/// Writes server status and variables under mysqld_exporter's metric names, so that existing dashboards work.
-fn write_mysqld_exporter_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
-    let up = input.observation.wsrep.is_some();
-    writer.write_bool("mysql_up", "Whether mariadbd answered the agent's latest status query.", up);
-    for (kind, from, names) in
-        [(MetricType::Untyped, "status", STATUS_NAMES), (MetricType::Gauge, "variables", VARIABLE_NAMES)]
-    {
-        for name in names {
-            let value = input.global_status.get_u64(name).filter(|_| up).map(|value| value as f64);
-            let help = "Value from SHOW GLOBAL STATUS or SHOW GLOBAL VARIABLES, named as in mysqld_exporter.";
-            writer.write_number(kind, &format!("mysql_global_{from}_{name}"), help, value);
+fn write_health_metrics(writer: &mut MetricsWriter, health: &MemberHealth) {
+    writer.write(catalog::HEALTHY, health.healthy);
+    writer.write_labeled(catalog::HEALTH, &[health.state.code()], 1);
+}
+
+fn write_observation_metrics(writer: &mut MetricsWriter, observation: &Observation, global_status: &GlobalStatus) {
+    let member = &observation.member;
+    writer.write_labeled(catalog::INFO, &[&member.version], 1);
+    let maintenance = ClusterMaintenance::from_observations([observation]);
+    writer.write(catalog::MAINTENANCE, maintenance.active_for_member(&member.name).is_some());
+    write_server_metrics(writer, observation, global_status);
+    write_supervisor_metrics(writer, observation.supervisor.status());
+    write_galera_metrics(writer, observation);
+    write_peer_metrics(writer, observation);
+    write_host_metrics(writer, &observation.host);
+    if let Some(status) = ClusterBackupStatus::from_observations(std::iter::once(observation)) {
+        write_backup_metrics(writer, &status);
+    }
+}
+
+fn write_server_metrics(writer: &mut MetricsWriter, observation: &Observation, global_status: &GlobalStatus) {
+    writer.write(catalog::MARIADBD_RUNNING, observation.process.as_ref().is_some_and(|p| !p.is_offline_run));
+    writer.write(catalog::SQL_OPEN, matches!(observation.sql, SqlProbe::Open { .. }));
+    if let SqlProbe::Open { latency_ms } = observation.sql {
+        writer.write(catalog::SQL_SECONDS, latency_ms as f64 / 1000.0);
+    }
+    writer.write(catalog::CONSECUTIVE_CRASHES, observation.crashes.consecutive);
+    writer.write(catalog::CRASHES_TOTAL, observation.crashes.total as f64);
+    let is_up = observation.wsrep.is_some();
+    writer.write(catalog::MYSQL_UP, is_up);
+    if is_up {
+        for (variable, metric) in catalog::SERVER_METRICS {
+            writer.write_if_known(*metric, global_status.get_u64(variable));
         }
     }
 }
 
 fn write_supervisor_metrics(writer: &mut MetricsWriter, supervisor: Option<&SupervisorStatus>) {
-    writer.write_bool(
-        "mariadb_galera_supervisor_running",
-        "Whether the supervisor (galera-start) is running and answering.",
-        supervisor.is_some(),
-    );
+    writer.write(catalog::SUPERVISOR_RUNNING, supervisor.is_some());
     let Some(supervisor) = supervisor else { return };
-    let phase = format!("{:?}", supervisor.phase).to_lowercase();
-    writer.write_sample(
-        MetricType::Gauge,
-        "mariadb_galera_phase",
-        "Current phase of the supervisor (galera-start), in the phase label. Always 1.",
-        &[("phase", &phase)],
-        1.0,
-    );
+    writer.write_labeled(catalog::PHASE, &[&format!("{:?}", supervisor.phase).to_lowercase()], 1);
     let seconds = supervisor.phase_elapsed_secs as f64;
-    writer.write_number(
-        MetricType::Gauge,
-        "mariadb_galera_phase_seconds",
-        "Seconds that the supervisor (galera-start) has spent in its current phase.",
-        Some(seconds),
-    );
+    writer.write(catalog::PHASE_SECONDS, seconds);
     if let Some(reason) = wait_reason_label(supervisor) {
-        let help =
-            "Seconds that the supervisor has been waiting; the reason label says for what. Absent while serving.";
-        writer.write_sample(MetricType::Gauge, "mariadb_galera_waiting_seconds", help, &[("reason", reason)], seconds);
+        writer.write_labeled(catalog::WAITING_SECONDS, &[reason], seconds);
     }
-    writer.write_bool(
-        "mariadb_galera_fenced",
-        "Whether an operation such as a bootstrap or a rolling restart has fenced this member.",
-        supervisor.fence.is_some(),
-    );
+    writer.write(catalog::FENCED, supervisor.fence.is_some());
 }
 
 /// Returns the `reason` label of `mariadb_galera_waiting_seconds`, or `None` if the member is serving.
 fn wait_reason_label(supervisor: &SupervisorStatus) -> Option<&'static str> {
     match supervisor.phase {
         SupervisorPhase::Serving => None,
-        SupervisorPhase::Preparing => Some("data directory"),
+        SupervisorPhase::Preparing => Some("data_directory"),
         SupervisorPhase::RecoveringPosition => Some("position"),
         SupervisorPhase::Fenced => Some("fence"),
         SupervisorPhase::Waiting if supervisor.join_refusal.is_some() => Some("operator"),
         SupervisorPhase::Waiting => Some("members"),
-        SupervisorPhase::Starting => Some("mariadbd to open SQL"),
-        SupervisorPhase::Stopping => Some("mariadbd to end"),
+        SupervisorPhase::Starting => Some("startup"),
+        SupervisorPhase::Stopping => Some("shutdown"),
     }
 }
 
-fn write_galera_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
-    let gauge = MetricType::Gauge;
-    if let Some(wsrep) = &input.observation.wsrep {
-        writer.write_bool(
-            "mariadb_galera_primary",
-            "Whether this member is in a primary component.",
-            wsrep.is_primary(),
-        );
-        writer.write_bool(
-            "mariadb_galera_synced",
-            "Whether this member is Synced and ready in a primary component.",
-            wsrep.is_synced(),
-        );
-        let number = |value: u64| Some(value as f64);
-        writer.write_number(
-            gauge,
-            "mariadb_galera_local_state",
-            "wsrep_local_state of this member: 1 Joining, 2 Donor/Desynced, 3 Joined, 4 Synced.",
-            Some(f64::from(wsrep.local_state_number())),
-        );
-        writer.write_number(
-            gauge,
-            "mariadb_galera_cluster_size",
-            "Number of nodes in this member's Galera component (wsrep_cluster_size).",
-            Some(f64::from(wsrep.cluster_size)),
-        );
-        writer.write_number(
-            gauge,
-            "mariadb_galera_view_number",
-            "Number of the current Galera view, which increases with each membership change (wsrep_cluster_conf_id).",
-            wsrep.cluster_conf_id.and_then(number),
-        );
-        writer.write_number(
-            gauge,
-            "mariadb_galera_receive_queue",
-            "Number of write sets waiting to be applied on this member (wsrep_local_recv_queue).",
-            number(wsrep.local_recv_queue),
-        );
-        writer.write_bool(
-            "mariadb_galera_flow_control_active",
-            "Whether flow control is currently pausing replication.",
-            wsrep.flow_control_active,
-        );
-        writer.write_bool(
-            "mariadb_galera_flow_control_requested",
-            "Whether this member is currently requesting flow control.",
-            wsrep.flow_control_requested,
-        );
-        writer.write_number(
-            gauge,
-            "mariadb_galera_desync_requests",
-            "Number of operations that currently keep this member desynced (wsrep_desync_count).",
-            Some(f64::from(wsrep.desync_count)),
-        );
+fn write_galera_metrics(writer: &mut MetricsWriter, observation: &Observation) {
+    if let Some(wsrep) = &observation.wsrep {
+        writer.write(catalog::PRIMARY, wsrep.is_primary());
+        writer.write(catalog::SYNCED, wsrep.is_synced());
+        writer.write(catalog::LOCAL_STATE, wsrep.local_state_number());
+        writer.write(catalog::CLUSTER_SIZE, wsrep.cluster_size);
+        writer.write_if_known(catalog::VIEW_NUMBER, wsrep.cluster_conf_id);
+        writer.write(catalog::RECEIVE_QUEUE, wsrep.local_recv_queue as f64);
+        writer.write(catalog::FLOW_CONTROL_ACTIVE, wsrep.flow_control_active);
+        writer.write(catalog::FLOW_CONTROL_REQUESTED, wsrep.flow_control_requested);
+        writer.write(catalog::DESYNC_REQUESTS, wsrep.desync_count);
     }
-    let seqno = input.observation.position_status.position().map(|p| p.seqno() as f64);
-    writer.write_number(
-        gauge,
-        "mariadb_galera_seqno",
-        "Seqno of the last transaction committed on this member.",
-        seqno,
-    );
-    writer.write_bool(
-        "mariadb_galera_position_known",
-        "Whether this member's Galera position is known, or the member is known to have no data.",
-        matches!(input.observation.position_status, PositionStatus::Known { .. } | PositionStatus::Empty),
-    );
-    writer.write_number(
-        gauge,
-        "mariadb_galera_position_age_seconds",
-        "Seconds since the agent last saw this member's Galera position change.",
-        Some(input.position_age_secs),
-    );
-    let expected = input.observation.member.expected_members.len() as f64;
-    writer.write_number(
-        gauge,
-        "mariadb_galera_expected_members",
-        "Number of members configured in the BOSH deployment.",
-        Some(expected),
-    );
-    let mut bootstraps: BTreeMap<String, f64> = BTreeMap::new();
-    for epoch in input.observation.member_state.epoch_history.epochs() {
+    if let Some(position) = observation.position_status.position() {
+        writer.write(catalog::SEQNO, position.seqno() as f64);
+    }
+    let is_known = matches!(observation.position_status, PositionStatus::Known { .. } | PositionStatus::Empty);
+    writer.write(catalog::POSITION_KNOWN, is_known);
+    writer.write(catalog::EXPECTED_MEMBERS, observation.member.expected_members.len() as f64);
+    let mut bootstraps: BTreeMap<String, u32> = BTreeMap::new();
+    for epoch in observation.member_state.epoch_history.epochs() {
         let proof: String = epoch.proof.chars().take_while(char::is_ascii_alphanumeric).collect();
         // Epochs that were found running or bootstrapped manually have a lowercase description instead of a proof name.
-        let rule = proof.chars().next().is_some_and(char::is_uppercase);
-        *bootstraps.entry(if rule { proof } else { "none".into() }).or_default() += 1.0;
+        let is_proof_name = proof.starts_with(char::is_uppercase);
+        *bootstraps.entry(if is_proof_name { proof } else { "none".into() }).or_default() += 1;
     }
-    for (proof, times) in &bootstraps {
-        let help = "Number of bootstraps in this member's epoch history, by the proof that allowed them.";
-        writer.write_sample(MetricType::Counter, "mariadb_galera_bootstraps_total", help, &[("proof", proof)], *times);
+    for (proof, count) in &bootstraps {
+        writer.write_labeled(catalog::BOOTSTRAPS_TOTAL, &[proof], *count);
     }
 }
 
-fn write_host_metrics(writer: &mut MetricsWriter, observation: &Observation) {
-    let (gauge, host) = (MetricType::Gauge, &observation.host);
-    writer.write_number(
-        gauge,
-        "mariadb_galera_disk_free_bytes",
-        "Free bytes on the data directory's file system.",
-        host.free_bytes.map(|b| b as f64),
-    );
-    writer.write_number(
-        gauge,
-        "mariadb_galera_disk_free_inodes",
-        "Free inodes on the data directory's file system.",
-        host.free_inodes.map(|b| b as f64),
-    );
-    let sync = host.write_latency_ms.map(|ms| ms as f64 / 1000.0);
-    writer.write_number(
-        gauge,
-        "mariadb_galera_disk_sync_seconds",
-        "Duration of a small test write and fsync on the data disk, in seconds.",
-        sync,
-    );
-    writer.write_number(
-        gauge,
-        "mariadb_galera_certificate_days",
-        "Days until the first of this member's TLS certificates expires; negative if it has expired.",
-        host.next_expiring_certificate.as_ref().map(|certificate| certificate.days_left as f64),
-    );
-    write_backup_metrics(writer, observation);
-    let fault = [&host.datadir_write_error, &host.tmpdir_write_error, &host.logdir_write_error]
-        .iter()
-        .any(|fault| fault.is_some());
-    writer.write_bool(
-        "mariadb_galera_disk_fault",
-        "Whether a test write hangs or fails in the data, temporary or log directory.",
-        fault,
-    );
+/// Writes this member's view of its peers, from which the alert rules name a peer that exports nothing.
+fn write_peer_metrics(writer: &mut MetricsWriter, observation: &Observation) {
     for peer in &observation.peer_ports {
-        for (port, answer) in [("agent", peer.agent), ("galera", peer.galera)] {
-            let open = f64::from(u8::from(answer == PortProbe::Open));
-            let labels = [("peer", peer.name.as_str()), ("port", port)];
-            writer.write_sample(
-                gauge,
-                "mariadb_galera_peer_reachable",
-                "Whether this member can open a TCP connection to a peer's agent port or Galera port.",
-                &labels,
-                open,
-            );
+        for (port, probe) in [("agent", peer.agent), ("galera", peer.galera)] {
+            writer.write_labeled(catalog::PEER_REACHABLE, &[&peer.name, port], probe == PortProbe::Open);
         }
     }
+    for arbitrator in &observation.arbitrators {
+        writer.write_labeled(catalog::PEER_VOTING, &[&arbitrator.name], arbitrator.is_voting());
+    }
 }
 
-fn write_cluster_metrics(writer: &mut MetricsWriter, input: &MetricsInput, cluster_poll: &DiagnosedClusterPoll) {
-    let (gauge, diagnosis) = (MetricType::Gauge, &cluster_poll.diagnosis);
-    let code = diagnosis.code.to_string();
-    writer.write_sample(
-        gauge,
-        "mariadb_galera_diagnosis",
-        "This agent's diagnosis of the cluster, in the code label. Always 1.",
-        &[("code", &code)],
-        1.0,
-    );
-    let own = diagnosis.members.iter().find(|m| m.name == input.observation.member.name);
-    if let Some(own) = own {
-        let code = own.code.to_string();
-        writer.write_sample(
-            gauge,
-            "mariadb_galera_member_diagnosis",
-            "This agent's diagnosis of its own member, in the code label. Always 1.",
-            &[("code", &code)],
-            1.0,
-        );
+fn write_host_metrics(writer: &mut MetricsWriter, host: &HostStatus) {
+    const SECS_PER_DAY: f64 = 86_400.0;
+    writer.write_if_known(catalog::DISK_SIZE_BYTES, host.total_bytes);
+    writer.write_if_known(catalog::DISK_FREE_BYTES, host.free_bytes);
+    writer.write_if_known(catalog::DISK_FREE_INODES, host.free_inodes);
+    writer.write_if_known(catalog::EPHEMERAL_DISK_FREE_BYTES, host.ephemeral_free_bytes);
+    if let Some(milliseconds) = host.write_latency_ms {
+        writer.write(catalog::DISK_SYNC_SECONDS, milliseconds as f64 / 1000.0);
     }
-    let mut warnings: Vec<String> = diagnosis.warnings.iter().map(|w| w.code().to_string()).collect();
-    warnings.sort();
-    warnings.dedup();
+    let errors = [&host.datadir_write_error, &host.tmpdir_write_error, &host.logdir_write_error];
+    writer.write(catalog::DISK_FAULT, errors.iter().any(|error| error.is_some()));
+    if let Some(certificate) = &host.next_expiring_certificate {
+        writer.write(catalog::CERTIFICATE_REMAINING_SECONDS, certificate.days_left as f64 * SECS_PER_DAY);
+    }
+}
+
+fn write_backup_metrics(writer: &mut MetricsWriter, status: &ClusterBackupStatus) {
+    let newest_age_secs = status.newest_matching(|_| true).map(|(_, backup)| backup.age_secs);
+    writer.write_if_known(catalog::BACKUP_AGE_SECONDS, newest_age_secs);
+    writer.write_if_known(catalog::BACKUP_VERIFIED_AGE_SECONDS, status.verified_backup_age_secs());
+    writer.write(catalog::BACKUP_VERIFIED, status.has_recent_verified_backup());
+    writer.write(catalog::BACKUP_FAILING, status.members.iter().any(|(_, member)| !member.failures.is_empty()));
+    writer.write_if_known(catalog::BACKUP_BINLOG_ARCHIVE_AGE_SECONDS, status.archive_age_secs());
+    if status.primary_position.is_some() {
+        writer.write(catalog::BACKUP_BINLOG_ARCHIVE_BEHIND, status.archive_age_secs_if_overdue().is_some());
+    }
+}
+
+fn write_cluster_metrics(writer: &mut MetricsWriter, member: &str, cluster_poll: &DiagnosedClusterPoll) {
+    let diagnosis = &cluster_poll.diagnosis;
+    writer.write_labeled(catalog::DIAGNOSIS, &[&diagnosis.code.to_string()], 1);
+    if let Some(own) = diagnosis.members.iter().find(|m| m.name == member) {
+        writer.write_labeled(catalog::MEMBER_DIAGNOSIS, &[&own.code.to_string()], 1);
+    }
+    let warnings: BTreeSet<String> = diagnosis.warnings.iter().map(|warning| warning.code().to_string()).collect();
     for code in &warnings {
-        writer.write_sample(
-            gauge,
-            "mariadb_galera_warning",
-            "Active cluster warnings, one series for each warning code. Always 1.",
-            &[("code", code)],
-            1.0,
-        );
+        writer.write_labeled(catalog::WARNING, &[code], 1);
     }
-    writer.write_number(
-        gauge,
-        "mariadb_galera_members_reachable",
-        "Number of members whose agent answered this agent's latest poll, including itself.",
-        Some(cluster_poll.reachable_count as f64),
-    );
-    let age = cluster_poll.polled_at.elapsed().as_secs_f64();
-    writer.write_number(
-        gauge,
-        "mariadb_galera_diagnosis_age_seconds",
-        "Seconds since this agent last polled all members and diagnosed the cluster.",
-        Some(age),
-    );
-    let leave = cluster_poll.last_leave_duration.map(|d| d.as_secs_f64());
-    writer.write_number(
-        gauge,
-        "mariadb_galera_last_leave_seconds",
-        "Duration of the last BOSH drain or other graceful stop of galera-start, in seconds.",
-        leave,
-    );
-    writer.write_number(
-        MetricType::Counter,
-        "mariadb_galera_diagnosis_changes_total",
-        "Number of confirmed changes of the cluster diagnosis since the agent started.",
-        Some(cluster_poll.diagnosis_changes as f64),
-    );
-    writer.write_number(
-        MetricType::Counter,
-        "mariadb_galera_hook_failures_total",
-        "Number of operator hooks that failed on a diagnosis change since the agent started.",
-        Some(cluster_poll.hook_failures as f64),
-    );
+    writer.write(catalog::MEMBERS_REACHABLE, cluster_poll.reachable_count as f64);
+    writer.write(catalog::DIAGNOSIS_AGE_SECONDS, cluster_poll.polled_at.elapsed().as_secs_f64());
+    if let Some(duration) = cluster_poll.last_leave_duration {
+        writer.write(catalog::LAST_LEAVE_SECONDS, duration.as_secs_f64());
+    }
+    writer.write(catalog::DIAGNOSIS_CHANGES_TOTAL, cluster_poll.diagnosis_changes as f64);
+    writer.write(catalog::HOOK_FAILURES_TOTAL, cluster_poll.hook_failures as f64);
+    if let Ok(forecast) = &cluster_poll.forecast {
+        write_forecast_metrics(writer, forecast);
+    }
 }
 
 fn write_forecast_metrics(writer: &mut MetricsWriter, forecast: &FailureForecast) {
-    let gauge = MetricType::Gauge;
     for (kind, cases) in forecast.cases_by_kind() {
         let worst = cases.iter().map(|case| case.severity() as u8).max().unwrap_or_default();
-        let help = "Worst predicted outcome of this kind of failure: 0 the cluster keeps serving, 1 outage with \
-                    automatic recovery, 2 outage that needs an operator.";
-        writer.write_sample(gauge, "mariadb_galera_forecast", help, &[("failure", kind.as_str())], f64::from(worst));
+        writer.write_labeled(catalog::FORECAST, &[kind.as_str()], worst);
     }
     for (kind, cases) in forecast.cases_by_kind() {
-        let loses = f64::from(cases.iter().any(|case| case.commit_loss.is_some()));
-        let help = "Whether this kind of failure is predicted to risk losing acknowledged commits.";
-        writer.write_sample(gauge, "mariadb_galera_forecast_loses_commits", help, &[("failure", kind.as_str())], loses);
+        let loses_commits = cases.iter().any(|case| case.commit_loss.is_some());
+        writer.write_labeled(catalog::FORECAST_LOSES_COMMITS, &[kind.as_str()], loses_commits);
     }
-    let (ist, sst) = (forecast.transfers.ist_window_secs(), forecast.transfers.sst_duration_secs());
-    let help = "Estimated seconds that a member can be down and still rejoin by IST instead of SST.";
-    writer.write_number(gauge, "mariadb_galera_forecast_ist_window_seconds", help, ist.map(|value| value as f64));
-    writer.write_number(
-        gauge,
-        "mariadb_galera_forecast_sst_seconds",
-        "Estimated duration of an SST, in seconds.",
-        sst.map(|value| value as f64),
-    );
+    writer.write_if_known(catalog::FORECAST_IST_WINDOW_SECONDS, forecast.transfers.ist_window_secs());
+    writer.write_if_known(catalog::FORECAST_SST_SECONDS, forecast.transfers.sst_duration_secs());
 }
 
 fn write_process_metrics(writer: &mut MetricsWriter) {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let resident =
-        status.lines().find_map(|l| l.strip_prefix("VmRSS:")?.split_whitespace().next()?.parse::<f64>().ok());
-    writer.write_number(
-        MetricType::Gauge,
-        "process_resident_memory_bytes",
-        "Resident memory of the agent process, in bytes.",
-        resident.map(|kib| kib * 1024.0),
-    );
+    let resident_kib =
+        status.lines().find_map(|l| l.strip_prefix("VmRSS:")?.split_whitespace().next()?.parse::<u64>().ok());
+    writer.write_if_known(catalog::PROCESS_RESIDENT_MEMORY_BYTES, resident_kib.map(|kib| kib * 1024));
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let ticks: Option<f64> = stat
-        .rsplit_once(')')
-        .map(|(_, rest)| rest.split_whitespace().skip(11).take(2).filter_map(|t| t.parse::<f64>().ok()).sum());
-    writer.write_number(
-        MetricType::Counter,
-        "process_cpu_seconds_total",
-        "User and system CPU time of the agent process, in seconds.",
-        ticks.map(|t| t / 100.0),
-    );
-}
-
-/// Writes the metrics of the `backup` job on this VM. For a cluster-wide figure, take the best value across members.
-fn write_backup_metrics(writer: &mut MetricsWriter, observation: &Observation) {
-    let backup_status = ClusterBackupStatus::from_observations(std::iter::once(observation));
-    let mut gauge = |name, help, value: fn(&ClusterBackupStatus) -> Option<u64>| {
-        writer.write_number(
-            MetricType::Gauge,
-            name,
-            help,
-            backup_status.as_ref().and_then(value).map(|value| value as f64),
-        );
-    };
-    gauge("mariadb_galera_backup_age_seconds", "Age of the newest backup, in seconds.", |backup_status| {
-        Some(backup_status.newest_matching(|_| true)?.1.age_secs)
-    });
-    gauge(
-        "mariadb_galera_backup_verified_age_seconds",
-        "Age of the newest backup that passed verification, in seconds.",
-        |backup_status| backup_status.verified_backup_age_secs(),
-    );
-    gauge(
-        "mariadb_galera_backup_verified",
-        "Whether the newest verified backup is within the configured maximum age.",
-        |backup_status| Some(backup_status.has_recent_verified_backup().into()),
-    );
-    gauge(
-        "mariadb_galera_backup_failing",
-        "Whether creating, verifying or listing backups is failing on this member.",
-        |backup_status| Some(backup_status.members.iter().any(|(_, entry)| !entry.failures.is_empty()).into()),
-    );
-    gauge(
-        "mariadb_galera_backup_binlog_archive_age_seconds",
-        "Seconds since this member last had all its binlogs archived.",
-        |backup_status| backup_status.archive_age_secs(),
-    );
-    gauge(
-        "mariadb_galera_backup_binlog_archive_behind",
-        "Whether binlog archiving on this member lags by more than the configured limit.",
-        |backup_status| {
-            backup_status.primary_position.map(|_| backup_status.archive_age_secs_if_overdue().is_some().into())
-        },
-    );
+    if let Some((_, fields)) = stat.rsplit_once(')') {
+        let ticks: f64 = fields.split_whitespace().skip(11).take(2).filter_map(|t| t.parse::<f64>().ok()).sum();
+        writer.write(catalog::PROCESS_CPU_SECONDS_TOTAL, ticks / 100.0);
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use protocol::fixtures::down_member;
-    use protocol::rules::health::{HealthPolicy, evaluate_health};
+    use protocol::fixtures::{down_member, primary_member};
+    use protocol::types::arbitrator::ArbitratorPollResult;
 
     use super::*;
+
+    #[test]
+    fn writer_is_the_serving_member_that_all_proxies_name() {
+        let proxy =
+            |index| ProxyStatus { name: "proxy-0".into(), writer_index: Some(index), is_draining_member: false };
+        let serving = primary_member(1, 7, &[0, 1]);
+        assert!(is_writer(1, &serving, &[proxy(1), proxy(1)]));
+        assert!(!is_writer(1, &serving, &[proxy(0), proxy(0)]));
+        assert!(!is_writer(1, &serving, &[proxy(1), proxy(0)]));
+        assert!(!is_writer(1, &down_member(1, 7), &[proxy(1)]));
+    }
 
     // Covers: S21, K14
     #[test]
     fn waiting_member_exports_its_wait_reason() {
-        let observation = down_member(0, 7);
-        let health =
-            evaluate_health(&observation, HealthPolicy { available_when_donor: true, available_when_read_only: false });
-        let global_status = &GlobalStatus::from_rows([("Queries".into(), "7".into())]);
-        let text = render_metrics(&MetricsInput {
-            observation: &observation,
-            health: &health,
-            global_status,
-            observation_age_secs: 0.5,
-            position_age_secs: 3.0,
-            cluster_poll: None,
-        });
+        let mut observation = down_member(0, 7);
+        observation.arbitrators =
+            vec![ArbitratorPollResult { name: "arbitrator/0".into(), status: None, unreachable_reason: None }];
+        let mut writer = MetricsWriter::new(IdentityLabels { deployment: "d", cluster: "c", member: "mysql/0" });
+        write_observation_metrics(
+            &mut writer,
+            &observation,
+            &GlobalStatus::from_rows([("Queries".into(), "7".into())]),
+        );
+        let text = writer.into_text().replace(r#"deployment="d",cluster="c",member="mysql/0""#, "ID");
         for line in [
-            "mariadb_galera_mariadbd_running 0",
-            "mariadb_galera_waiting_seconds{reason=\"members\"} 60",
-            "mariadb_galera_seqno 7",
-            "mariadb_galera_position_age_seconds 3",
-            "mariadb_galera_healthy 0",
-            "mariadb_galera_maintenance 0",
+            "mariadb_galera_mariadbd_running{ID} 0",
+            "mariadb_galera_waiting_seconds{ID,reason=\"members\"} 60",
+            "mariadb_galera_seqno{ID} 7",
+            "mariadb_galera_maintenance{ID} 0",
+            "mariadb_galera_peer_voting{ID,peer=\"arbitrator/0\"} 0",
+            "mysql_up{ID} 0",
         ] {
             assert!(text.lines().any(|l| l == line), "{line}: {text}");
         }
         assert!(!text.contains("mariadb_galera_primary"), "unknown values must be omitted");
-        assert!(text.contains("mysql_up 0") && !text.contains("mysql_global"), "stale server status must be omitted");
+        assert!(!text.contains("mysql_global"), "stale server status must be omitted");
     }
 }

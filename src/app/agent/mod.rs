@@ -5,7 +5,7 @@
 //! - [`server`]: routing, the observer thread, health checks and command forwarding.
 //! - `cluster_poller`, `fallback_health`: background threads that poll the other members.
 //! - `client_drain`, `maintenance`: client draining for switchovers, and maintenance mode records.
-//! - `metrics`, [`prometheus_text`], `status_page`, `report`, `relay`: read-only endpoints.
+//! - `metrics`, `status_page`, `report`, `relay`: read-only endpoints.
 //! - `cf_compat`: routes compatible with Cloud Foundry's galera-agent.
 
 mod cf_compat;
@@ -14,7 +14,6 @@ mod cluster_poller;
 mod fallback_health;
 mod maintenance;
 mod metrics;
-pub mod prometheus_text;
 mod relay;
 mod report;
 pub mod server;

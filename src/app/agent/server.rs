@@ -84,6 +84,7 @@ impl ObservationSnapshot {
 #[derive(Debug)]
 pub(super) struct AgentState {
     pub(super) member_config: MemberConfig,
+    pub(super) deployment: String,
     pub(super) config_dirs: Vec<PathBuf>,
     pub(super) maintenance: Arc<MaintenanceManager>,
     pub(super) client_drain: ProxyStatusAndDrainTracker,
@@ -245,6 +246,7 @@ impl AgentState {
         let client_drain = ProxyStatusAndDrainTracker::default();
         Ok(Arc::new(AgentState {
             member_config,
+            deployment: config.deployment.clone(),
             config_dirs,
             maintenance,
             client_drain,

@@ -14,15 +14,18 @@ use galera::garbd_log::GarbdComponent;
 use host::agent_api::accept_loop_and_limits::serve_connections;
 use host::agent_api::auth_and_responses::{self, error_response, json_response};
 use host::agent_api::credentials::BasicAuthCredentials;
-use host::agent_api::routes::ARBITRATOR;
+use host::agent_api::routes::{ARBITRATOR, METRICS};
 use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use protocol::types::arbitrator::ArbitratorStatus;
 use tokio::net::TcpListener;
 
 use super::config::ArbitratorConfig;
 use super::supervisor::SharedArbitratorStatus;
+use crate::metrics::catalog;
+use crate::metrics::writer::{IdentityLabels, MetricsWriter};
 
 struct ArbitratorApiState {
+    config: ArbitratorConfig,
     credentials: BasicAuthCredentials,
     shared_status: SharedArbitratorStatus,
 }
@@ -41,7 +44,7 @@ pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -
     listener.set_nonblocking(true).context("could not prepare the listener")?;
     let agents = &config.agents;
     let credentials = BasicAuthCredentials::new(&agents.username, &agents.password, agents.previous_password.as_ref());
-    let state = Arc::new(ArbitratorApiState { credentials, shared_status });
+    let state = Arc::new(ArbitratorApiState { config: config.clone(), credentials, shared_status });
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -53,7 +56,7 @@ pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -
 }
 
 fn routes(state: Arc<ArbitratorApiState>) -> Router {
-    let protected = Router::new().route(ARBITRATOR, get(get_status));
+    let protected = Router::new().route(ARBITRATOR, get(get_status)).route(METRICS, get(get_metrics));
     let protected = protected.layer(from_fn_with_state(Arc::clone(&state), require_auth));
     Router::new().route("/", get(get_health)).merge(protected).with_state(state)
 }
@@ -82,4 +85,14 @@ async fn get_status(State(state): State<Arc<ArbitratorApiState>>) -> Response {
         Some(status) => json_response(&status),
         None => error_response(StatusCode::SERVICE_UNAVAILABLE, "garbd's status is unavailable"),
     }
+}
+
+async fn get_metrics(State(state): State<Arc<ArbitratorApiState>>) -> MetricsWriter {
+    let ArbitratorConfig { deployment, cluster, instance, .. } = &state.config;
+    let mut writer = MetricsWriter::new(IdentityLabels { deployment, cluster: &cluster.name, member: instance });
+    if let Some(status) = state.current_status() {
+        writer.write(catalog::GARBD_RUNNING, status.group_name.is_some());
+        writer.write(catalog::ARBITRATOR_VOTING, status.component.is_some_and(GarbdComponent::is_voting));
+    }
+    writer
 }

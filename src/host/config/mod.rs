@@ -462,6 +462,9 @@ impl Config for SeedConfig {
 pub struct AgentConfig {
     /// Path of the local member's `member.yml`.
     pub member: PathBuf,
+    /// Name of the BOSH deployment, for the `deployment` label of the metrics.
+    #[serde(default)]
+    pub deployment: String,
     pub listen: ListenAddress,
     pub username: String,
     pub password: Secret,

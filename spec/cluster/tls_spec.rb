@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'support/client_load'
+require_relative 'support/prometheus'
 
 # The default manifest: two proxies, DNS addresses, TLS on all connections, and SST by mariabackup.
 RSpec.describe 'the default deployment, with TLS', type: :cluster do
@@ -41,8 +42,29 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
 
   it 'warns about a certificate that expires soon' do
     expect(wait_warning('CertificateExpiring')).to include('tls.server.certificate expires in 9 days')
-    metrics = curl('--cert', agent_tls('client.pem'), '--key', agent_tls('client.key'), '--user', credentials(0).join(':'), path: '/metrics')
-    expect(metrics.out).to match(/^mariadb_galera_certificate_days 9$/)
+  end
+
+  it 'is scraped with the example Prometheus configuration, which finds the writer and the expiring certificate' do
+    writer = admin_sql('SELECT @@wsrep_node_name').out.strip
+    client = variable('galera_agent_client')
+    credentials = { 'ca.pem' => client['ca'], 'client.pem' => client['certificate'], 'client.key' => client['private_key'],
+                    'agent-password' => "#{variable('galera_agent_password')}\n", 'proxy-password' => "#{variable('proxy_stats_password')}\n" }
+    Prometheus.run(lab, credentials) do |prometheus|
+      wait('all targets to be scraped') { prometheus.labels('up == 1', 'instance').size == 5 }
+      wait("#{writer} to be the only writer") { prometheus.labels('mariadb_galera_writer == 1', 'member') == [writer] }
+      exported = '{job=~"galera-.+",__name__!~"up|scrape_.+"}'
+      expect(%w[deployment cluster member].map { |label| prometheus.labels(exported, label) }).to eq([['mariadb-galera'], ['galera'], lab.instances.sort])
+      expect(prometheus.labels('sum by (member) (mariadb_galera_proxy_server_up) == 3', 'member')).to eq(%w[proxy/0 proxy/1])
+      expect(prometheus.labels("mariadb_galera_certificate_remaining_seconds == #{9 * 86_400}", 'member')).to eq(lab.members)
+
+      # Pending alerts count too. The lab's disks are small, and its test writes can be slow.
+      alerts = 'ALERTS{alertname!~"GaleraDisk.+|GaleraClusterAtRisk"}'
+      wait('only the certificate alert') { prometheus.labels(alerts, 'alertname') == ['GaleraCertificateExpiring'] }
+
+      # This cluster has no backups and no waiting member, and the size of its IST window may be unknown.
+      expected_empty = ['Last verified backup', 'Backup age', 'Supervisor wait time', 'IST window and SST duration']
+      wait('data in all dashboard panels', 30) { (prometheus.empty_dashboard_panels - expected_empty).empty? }
+    end
   end
 
   it 'lets the admin connect by DNS name with full verification, and rejects plaintext' do

@@ -2,62 +2,50 @@
 
 require_relative 'support/rendering'
 
-# Checks that the alert rules and the dashboard use only names that the agent exports. The values are checked on a real
-# cluster in spec/cluster/report_spec.rb.
-RSpec.describe 'Alert rules and dashboard', type: :rendering do
-  def read(*path) = File.read(File.join(RELEASE_DIR, *path))
+# Checks the files in templates/monitoring against the names that the programs export. alerts_spec.rb tests when alerts
+# fire, and spec/cluster/tls_spec.rb runs Prometheus against a real cluster.
+RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: :rendering do
+  def read(path) = File.read(File.join(RELEASE_DIR, path))
 
-  let(:metrics) { read('src/app/agent/metrics.rs').scan(/"((?:mariadb_galera|process)_[a-z_]+)"/).flatten.uniq }
-  let(:rules) { YAML.safe_load(read('docs/alerts.yml'))['groups'].flat_map { |g| g['rules'] } }
-  let(:dashboard) { JSON.parse(read('docs/grafana-dashboard.json')) }
-  let(:codes) { read('src/diagnostics/diagnosis/codes.rs')[/pub enum ClusterCode.*?^}/m].scan(/^    (\w+),/).flatten }
+  let(:rules) { YAML.safe_load(read('templates/monitoring/alerts.yml'))['groups'].flat_map { |group| group['rules'] } }
+  let(:dashboard) { JSON.parse(read('templates/monitoring/grafana-dashboard.json')) }
+  let(:queries) { (dashboard['panels'].flat_map { |panel| panel.fetch('targets', []) } + dashboard['annotations']['list']).map { |target| target['expr'] } }
+  let(:expressions) { rules.map { |rule| rule['expr'] }.join("\n") }
 
-  def metric_names(text) = text.scan(/\b(?:mariadb_galera|process)_[a-z_]+\b/).uniq
+  def selectors(text) = text.scan(/(?<![\w:])((?:mariadb_galera|mysql|process|haproxy)_\w+)(\{[^}]*\})?/)
 
-  it 'use only metrics that the agent exports' do
-    queries = dashboard['panels'].flat_map { |p| p['targets'].map { |t| t['expr'] } } + dashboard.to_s.scan(/label_values\(\w+/)
-    expect(metric_names(rules.map { |r| r['expr'] }.join(' ')) - metrics).to eq([])
-    expect(metric_names(queries.join(' ')) - metrics).to eq([])
+  it 'use only metrics that the reference lists, and recording rules that exist' do
+    exported = read('docs/src/reference/metrics.md').scan(/^\| `(\w+)` \|/).flatten
+    variables = dashboard['templating']['list'].map { |variable| variable['query'] }
+    expect(selectors([expressions, *queries, *variables].join("\n")).map(&:first).uniq - exported).to eq([])
+    expect(expressions.scan(/\w+:\w+:\w+/).uniq).to match_array(rules.filter_map { |rule| rule['record'] })
   end
 
-  it 'use only diagnosis codes that exist and that the runbook explains' do
-    expressions = rules.map { |r| r['expr'] }.join("\n")
-    used_codes = expressions.scan(/diagnosis\{code=~?"([^"]+)"/).flatten.flat_map { |c| c.split('|') }
-    expect(used_codes).not_to be_empty
-    expect(used_codes - codes).to eq([])
-    expect(used_codes.reject { |c| read('docs/runbook.md').match?(/^### #{c}$/) }).to eq([])
+  it 'use only codes that exist' do
+    codes = ->(type) { read('src/diagnostics/diagnosis/codes.rs')[/pub enum #{type}.*?^}/m].scan(/^    (\w+),/).flatten }
+    known = { 'diagnosis' => codes['ClusterCode'], 'member_diagnosis' => codes['MemberCode'], 'warning' => codes['WarningCode'],
+              'health' => read('src/protocol/rules/health.rs').scan(/ => "([a-z-]+)",/).flatten }
+    used = expressions.scan(/mariadb_galera_(\w+)\{code=~?"([^"]+)"/)
+    expect(used.map(&:first).uniq).to match_array(known.keys)
+    expect(used.flat_map { |metric, list| list.split('|') - known.fetch(metric) }).to eq([])
   end
 
-  it 'use only server variables that the agent collects and warning codes that exist' do
-    text = read('docs/alerts.yml') + read('docs/grafana-dashboard.json')
-    server_metrics = text.scan(/mysql_global_(status|variables)_(\w+)/)
-    warnings = text.scan(/warning\{code=~"([^"]+)"/).flatten.flat_map { |c| c.split('|') }
-    expect([server_metrics, warnings]).to all(be_any)
-    expect(server_metrics.reject { |kind, name| read('src/galera/global_status.rs')[/const #{kind == 'status' ? 'STATUS_NAMES' : 'VARIABLE_NAMES'}.*?;/m].include?(%("#{name}")) }).to eq([])
-    expect(warnings - read('src/diagnostics/diagnosis/codes.rs')[/pub enum WarningCode.*?^}/m].scan(/^    (\w+),/).flatten).to eq([])
+  it 'have a dashboard with rows, whose panels are described and show only the selected cluster' do
+    rows, panels = dashboard['panels'].partition { |panel| panel['type'] == 'row' }
+    expect([dashboard['panels'].first, rows.size]).to match([include('type' => 'row', 'title' => 'Overview'), be > 1])
+    expect(panels.map { |panel| panel['description'] }).to all(match(/\S/))
+    expect(dashboard['templating']['list'].map { |variable| variable['name'] }).to eq(%w[datasource deployment cluster])
+    expect(selectors(queries.join("\n")).map(&:last)).to all(start_with('{deployment="$deployment",cluster="$cluster"'))
   end
 
-  it 'have panel queries that Prometheus can parse', :extended do
-    queries = dashboard['panels'].flat_map { |p| p['targets'] }.map.with_index { |t, n| { 'record' => "q#{n}", 'expr' => t['expr'] } }
-    output, status = Open3.capture2e('promtool', 'check', 'rules', '/dev/stdin', stdin_data: { 'groups' => [{ 'name' => 'x', 'rules' => queries }] }.to_yaml)
-    expect(status).to be_success, output
+  it 'show the tested scrape configuration in the guide' do
+    expect(read('docs/src/how-to/monitor/prometheus.md').gsub(/^   /, '')).to include(read('templates/monitoring/prometheus.yml').lines.drop(1).join)
   end
 
-  it 'give each rule a severity, a summary and a description' do
-    expect(rules.map { |r| r['alert'] }.uniq.size).to eq(rules.size)
-    rules.each do |rule|
-      expect(rule['labels']['severity']).to match(/\A(critical|warning)\z/)
-      expect(rule['annotations'].values_at('summary', 'description')).to all(be_a(String).and(match(/\S/)))
-      expect(rule['for']).to match(/\A\d+m\z/)
+  it 'get the deployment name from the agent and the arbitrator' do
+    spec = instance_spec(1).merge('deployment' => 'orders')
+    { 'galera-agent' => 'config/galera-agent.yml', 'arbitrator' => 'config/galera-arbitrator.yml' }.each do |job, file|
+      expect(JSON.parse(render(job, file, properties: { 'password' => 'x' }, spec: spec))).to include('deployment' => 'orders')
     end
-  end
-
-  it 'have every metric documented in interface.md' do
-    expect(metrics.reject { |m| read('docs/interface.md').include?("`#{m}`") }).to eq([])
-  end
-
-  it 'pass promtool check rules', :extended do
-    output, status = Open3.capture2e('promtool', 'check', 'rules', File.join(RELEASE_DIR, 'docs/alerts.yml'))
-    expect(status).to be_success, output
   end
 end

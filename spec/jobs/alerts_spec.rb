@@ -1,0 +1,147 @@
+# frozen_string_literal: true
+
+require 'open3'
+require 'tempfile'
+require 'yaml'
+
+# Runs the alert rules with `promtool test rules`. Each scenario has two deployments, `a` and `b`, that keep the default
+# cluster name and share one scrape job. `a` stays healthy. `b` fails in minute 5, and exactly the listed alerts must fire.
+RSpec.describe 'Alert rules' do
+  rules_file = File.join(RELEASE_DIR, 'templates/monitoring/alerts.yml')
+  rules = YAML.safe_load_file(rules_file)['groups'].flat_map { |group| group['rules'] }.select { |rule| rule['alert'] }.to_h { |rule| [rule['alert'], rule] }
+  members, proxies = %w[mysql/0 mysql/1 mysql/2], %w[proxy/0 proxy/1]
+  gib = 2**30
+
+  # Instance => { series => value }. The prefix mariadb_galera_ is left out.
+  healthy = members.to_h do |member|
+    [member, { 'observed' => 1, 'healthy' => 1, 'health{code="synced"}' => 1, 'diagnosis{code="Healthy"}' => 1, 'supervisor_running' => 1,
+               'consecutive_crashes' => 0, 'crashes_total' => 0, 'disk_fault' => 0, 'disk_sync_seconds' => 0.01, 'disk_size_bytes' => 50 * gib,
+               'disk_free_bytes' => 6 * gib, 'disk_free_inodes' => 100_000, 'ephemeral_disk_free_bytes' => gib, 'certificate_remaining_seconds' => 30 * 86_400,
+               'backup_failing' => 0, 'backup_verified' => member == 'mysql/2' ? 1 : 0, 'backup_binlog_archive_behind' => member == 'mysql/2' ? 0 : 1,
+               'mysql_global_status_threads_connected' => 10, 'mysql_global_variables_max_connections' => 100, 'peer_voting{peer="arbitrator/0"}' => 1,
+               **(members - [member]).to_h { |peer| [%(peer_reachable{peer="#{peer}",port="agent"}), 1] } }]
+  end
+  servers = ->(up) { members.to_h { |member| [%(proxy_server_up{server="#{member}"}), up] } }
+  healthy.update(proxies.to_h { |proxy| [proxy, { 'proxy_connections' => 5, 'proxy_max_connections' => 45, **servers[1] }] })
+  healthy['arbitrator/0'] = { 'arbitrator_voting' => 1 }
+
+  # A change is [instances, { series => new value }]. With :gone instead, the instances export nothing more.
+  unhealthy = ->(code) { { 'healthy' => 0, 'health{code="synced"}' => nil, %(health{code="#{code}"}) => 1 } }
+  diagnosis = ->(code) { [members, { 'diagnosis{code="Healthy"}' => nil, %(diagnosis{code="#{code}"}) => 1 }] }
+  warning = ->(code) { [members, { %(warning{code="#{code}"}) => 1 }] }
+  vm_lost = ->(member) { [[members - [member], { %(peer_reachable{peer="#{member}",port="agent"}) => 0 }], [member, :gone]] }
+  no_servers = [proxies, servers[0]]
+  no_archiver = ['mysql/2', { 'backup_binlog_archive_behind' => 1 }]
+
+  # Scenario => [changes, expected alerts]. An expected alert is "NAME", "NAME MEMBER" or "NAME code=CODE".
+  scenarios = {
+    'a healthy cluster' => [[], []],
+    'lost quorum' => [[['mysql/0', unhealthy['non-primary']], ['mysql/1', unhealthy['stopped']], diagnosis['MinorityOnly'], *vm_lost['mysql/2'], no_servers,
+                       ['arbitrator/0', { 'arbitrator_voting' => 0 }], [members, { 'peer_voting{peer="arbitrator/0"}' => 0 }],
+                       ['mysql/0', { 'backup_verified' => 1 }]], ['GaleraClusterDown']],
+    'a split brain' => [[diagnosis['SplitBrain']], ['GaleraSplitBrain']],
+    'a lock that stalls writes' => [[diagnosis['PrimaryWritesStalled']], ['GaleraWritesStalled']],
+    'a full disk that stalls writes' => [[diagnosis['PrimaryWritesStalled'], ['mysql/1', { 'disk_fault' => 1, 'disk_free_bytes' => 0, **unhealthy['disk-fault'] }]], ['GaleraDiskFailing mysql/1']],
+    'a very slow disk' => [[['mysql/1', { 'disk_sync_seconds' => 3 }]], ['GaleraDiskFailing mysql/1']],
+    'a lost VM' => [[diagnosis['Degraded'], *vm_lost['mysql/1']], ['GaleraMemberDown mysql/1']],
+    'a stopped member' => [[diagnosis['Degraded'], ['mysql/1', { 'supervisor_running' => 0, **unhealthy['stopped'] }]], ['GaleraMemberDown mysql/1']],
+    'a member that is down for 4 minutes' => [[['mysql/1', { 'healthy' => '0x3 1' }]], []],
+    'a lost arbitrator' => [[['arbitrator/0', :gone], [members, { 'peer_voting{peer="arbitrator/0"}' => 0 }]], ['GaleraMemberDown arbitrator/0']],
+    'an inconsistent member' => [[diagnosis['Degraded'], ['mysql/1', unhealthy['inconsistent']]], ['GaleraMemberInconsistent mysql/1']],
+    'an inconsistent member that reports non-Primary' => [[['mysql/1', { 'member_diagnosis{code="Inconsistent"}' => 1, **unhealthy['non-primary'] }]], ['GaleraMemberInconsistent mysql/1']],
+    'a refused join' => [[['mysql/1', { 'waiting_seconds{reason="operator"}' => 60, **unhealthy['stopped'] }]], ['GaleraJoinRefused mysql/1']],
+    'a crash loop' => [[['mysql/1', { 'consecutive_crashes' => 3, **unhealthy['stopped'] }]], ['GaleraMemberCrashLooping mysql/1']],
+    'a crash every 10 minutes' => [[['mysql/1', { 'crashes_total' => (1..7).map { |count| "#{count}x9" }.join(' ') }]], ['GaleraMemberCrashLooping mysql/1']],
+    'a missing supervisor' => [[['mysql/1', { 'supervisor_running' => 0 }]], ['GaleraSupervisorDown mysql/1']],
+    'a backup of unknown data' => [[warning['BackupOfUnknownData']], ['GaleraPossibleDataLoss']],
+    'a member that is not scraped' => [[['mysql/1', :gone]], ['GaleraMemberMetricsMissing mysql/1']],
+    'an arbitrator that is not scraped' => [[['arbitrator/0', :gone]], ['GaleraMemberMetricsMissing arbitrator/0']],
+    'a member that was scaled away' => [[['mysql/1', :gone], [members, { 'peer_reachable{peer="mysql/1",port="agent"}' => nil }]], []],
+    'a cluster that is not scraped' => [[[healthy.keys, :gone]], ['GaleraClusterMetricsMissing']],
+    'a lost proxy' => [[['proxy/1', :gone]], ['GaleraProxyDown proxy/1']],
+    'proxies that reach no member' => [[no_servers], ['GaleraNoProxyAvailable']],
+    'the loss of all proxies' => [[[proxies, :gone]], ['GaleraNoProxyAvailable']],
+    'low disk space' => [[['mysql/0', { 'disk_free_bytes' => 4 * gib }], ['mysql/1', { 'disk_free_inodes' => 500 }], ['mysql/2', { 'ephemeral_disk_free_bytes' => gib / 4 }]],
+                         members.map { |member| "GaleraDiskSpaceLow #{member}" }],
+    'a connection leak through both proxies' => [[['mysql/0', { 'mysql_global_status_threads_connected' => 90 }], [proxies, { 'proxy_connections' => 45 }]], ['GaleraTooManyConnections mysql/0']],
+    'a connection leak through one proxy' => [[['proxy/0', { 'proxy_connections' => 45 }]], ['GaleraTooManyConnections proxy/0']],
+    'an expiring certificate' => [[[members, { 'certificate_remaining_seconds' => 29 * 86_400 }]], ['GaleraCertificateExpiring']],
+    'an unreachable backup repository' => [[[%w[mysql/0 mysql/2], { 'backup_failing' => 1, 'backup_verified' => 0 }], no_archiver], ['GaleraBackupFailing']],
+    'an old backup' => [[['mysql/2', { 'backup_verified' => 0 }]], ['GaleraBackupTooOld']],
+    'stopped binlog archiving' => [[no_archiver], ['GaleraBinlogArchivingBehind']],
+    'a lasting warning' => [[warning['CommitsNotSynced']], ['GaleraClusterAtRisk code=CommitsNotSynced']]
+  }
+
+  define_method(:input_series) do |deployment, changes|
+    healthy.flat_map do |instance, before|
+      own = changes.select { |instances, _| Array(instances).include?(instance) }.map(&:last)
+      after = own.include?(:gone) ? {} : before.merge(*own)
+      (before.keys | after.keys).map do |series|
+        name, labels = series.delete_suffix('}').split('{')
+        labels = [%(job="galera",instance="#{deployment}-#{instance}",deployment="#{deployment}",cluster="galera",member="#{instance}"), *labels].join(',')
+        later = after[series].nil? ? 'stale' : "#{after[series]}#{'x70' unless after[series].to_s.end_with?('x9')}"
+        { 'series' => "#{'mariadb_galera_' unless name.start_with?('mysql_')}#{name}{#{labels}}", 'values' => "#{before.fetch(series, '_')}x#{before.key?(series) ? 4 : 5} #{later}" }
+      end
+    end
+  end
+
+  # Returns the alert as promtool compares it. Fails if an annotation uses a label that the alert does not have.
+  define_method(:expected_alert) do |name, labels, base_url: ''|
+    annotations = rules.fetch(name)['annotations'].transform_values do |text|
+      text.sub(/\{\{ if \$labels.cluster \}\}(.*)\{\{ else \}\}(.*)\{\{ end \}\}/) { labels['cluster'] ? $1 : $2 }
+          .sub(/ \{\{- range .*\{\{ end \}\}/, ' mysql/0 mysql/2')
+          .sub('{{ $externalLabels.runbook_base_url }}', base_url)
+          .gsub(/\{\{ \$labels.(\w+) \}\}/) { labels.fetch($1) }
+    end
+    { 'exp_labels' => labels.merge(rules.fetch(name)['labels']), 'exp_annotations' => annotations }
+  end
+
+  # `alerts` are pairs of name and labels. They must be firing in minute 70, and no other alert may have fired before.
+  def promtool_test(series, alerts, base_url: nil)
+    by_name = alerts.group_by(&:first)
+    fired = by_name.map { |name, all| { 'labels' => %({alertname="#{name}"}), 'value' => all.size } }
+    { 'interval' => '1m', 'input_series' => series, 'external_labels' => { 'runbook_base_url' => base_url }.compact,
+      'promql_expr_test' => [{ 'expr' => 'count by (alertname) (last_over_time(ALERTS{alertstate="firing"}[2h]))', 'eval_time' => '70m', 'exp_samples' => fired }],
+      'alert_rule_test' => by_name.map do |name, all|
+        { 'eval_time' => '70m', 'alertname' => name, 'exp_alerts' => all.map { |alert| expected_alert(*alert, base_url: base_url.to_s) } }
+      end }
+  end
+
+  define_method(:expect_promtool_to_pass) do |test|
+    Tempfile.create(['alerts', '.yml']) do |file|
+      File.write(file, { 'rule_files' => [rules_file], 'evaluation_interval' => '1m', 'tests' => [test] }.to_yaml)
+      output, status = Open3.capture2e('promtool', 'test', 'rules', file.path)
+      expect(status).to be_success, output
+    end
+  end
+
+  scenarios.each do |scenario, (changes, expected)|
+    it "fire #{expected.empty? ? 'nothing' : "only #{expected.join(', ')}"} for #{scenario}", :extended do
+      alerts = expected.map(&:split).map do |name, detail|
+        extra = detail.to_s.start_with?('code=') ? { 'code' => detail.delete_prefix('code=') } : { 'member' => detail }.compact
+        [name, { 'deployment' => 'b', 'cluster' => 'galera', **extra }]
+      end
+      expect_promtool_to_pass(promtool_test(input_series('a', []) + input_series('b', changes), alerts))
+    end
+  end
+
+  it 'fire if no cluster was ever scraped, and prefix the runbook link with the base URL', :extended do
+    expect_promtool_to_pass(promtool_test([], [['GaleraClusterMetricsMissing', {}]], base_url: 'https://git.example.com/release/blob/main/'))
+  end
+
+  it 'each have a scenario' do
+    expect(scenarios.values.flat_map(&:last).map { |alert| alert.split.first }.uniq).to match_array(rules.keys)
+  end
+
+  it 'each link to their own runbook page, which the index and the table of contents list' do
+    directory = File.join(RELEASE_DIR, 'docs/src/troubleshooting/alerts')
+    expect(Dir.children(directory)).to match_array(['README.md', *rules.keys.map { |name| "#{name}.md" }])
+    rules.each do |name, rule|
+      page, severity = File.read(File.join(directory, "#{name}.md")), rule['labels']['severity']
+      expect(rule['annotations']['runbook_url']).to end_with("}}docs/src/troubleshooting/alerts/#{name}.md")
+      expect(page.lines(chomp: true).grep(/^#|^Severity/)).to eq(["# #{name}", "Severity: #{severity}", '## Meaning', '## Impact', '## Diagnosis', '## Mitigation'])
+      expect(File.read(File.join(directory, 'README.md'))).to include("| [#{name}](#{name}.md) | #{severity} |")
+      expect(File.read(File.join(RELEASE_DIR, 'docs/src/SUMMARY.md'))).to include("(troubleshooting/alerts/#{name}.md)")
+    end
+  end
+end

@@ -1,0 +1,285 @@
+# Prometheus alert rules for mariadb-galera. For the setup, see docs/src/how-to/monitor/prometheus.md.
+#
+# A cluster is identified by the labels deployment and cluster, so the rules do not depend on scrape job names.
+# An alert for a symptom is suppressed while the rules can name its cause.
+# Each runbook_url is a path in the release's repository, prefixed with the external label runbook_base_url if set.
+groups:
+- name: mariadb-galera
+  rules:
+  # The alerts use these results, and a group is evaluated in order. Keep all rules in one group.
+  - record: cluster:mariadb_galera_healthy:sum
+    expr: sum by (deployment, cluster) (mariadb_galera_healthy)
+
+  - record: member:mariadb_galera_inconsistent:bool
+    expr: |
+      group by (deployment, cluster, member) (
+        mariadb_galera_health{code="inconsistent"} or mariadb_galera_member_diagnosis{code="Inconsistent"}
+      )
+
+  - record: member:mariadb_galera_join_refused:bool
+    expr: group by (deployment, cluster, member) (mariadb_galera_waiting_seconds{reason="operator"})
+
+  - record: member:mariadb_galera_disk_failing:bool
+    expr: group by (deployment, cluster, member) (mariadb_galera_disk_fault == 1 or mariadb_galera_disk_sync_seconds > 2)
+
+  - record: member:mariadb_galera_crash_looping:bool
+    expr: |
+      group by (deployment, cluster, member) (
+        mariadb_galera_consecutive_crashes >= 3 or increase(mariadb_galera_crashes_total[1h]) >= 3
+      )
+
+  # 1 if a peer reaches the member's agent or sees the arbitrator vote. Exists even if the member exports nothing.
+  - record: member:mariadb_galera_seen_by_peers:max
+    expr: |
+      max by (deployment, cluster, member) (
+        label_replace(mariadb_galera_peer_reachable{port="agent"} or mariadb_galera_peer_voting, "member", "$1", "peer", "(.+)")
+      )
+
+  # 1 if the proxy has a healthy server. A proxy whose metrics have stopped counts as 0 for one day.
+  - record: member:mariadb_galera_proxy_available:max
+    expr: |
+      max by (deployment, cluster, member) (mariadb_galera_proxy_server_up)
+      or 0 * group by (deployment, cluster, member) (last_over_time(mariadb_galera_proxy_connections[1d]))
+
+  - record: member:mariadb_galera_connections:ratio
+    expr: |
+      max by (deployment, cluster, member) (mysql_global_status_threads_connected / mysql_global_variables_max_connections)
+      and on (deployment, cluster, member) mariadb_galera_observed
+
+  - alert: GaleraClusterDown
+    expr: cluster:mariadb_galera_healthy:sum == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is down
+      description: No member accepts clients. Run `galera-ctl status` on any member for the next steps.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraClusterDown.md"
+
+  - alert: GaleraSplitBrain
+    expr: group by (deployment, cluster) (mariadb_galera_diagnosis{code="SplitBrain"})
+    for: 0m
+    labels: {severity: critical}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} has a split brain
+      description: Two primary components accept writes. Send all clients to one side now.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraSplitBrain.md"
+
+  - alert: GaleraWritesStalled
+    expr: |
+      group by (deployment, cluster) (mariadb_galera_diagnosis{code="PrimaryWritesStalled"})
+      and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
+      unless on (deployment, cluster) member:mariadb_galera_disk_failing:bool
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: Writes are stalled in cluster {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: The cluster has quorum, but a lock, a DDL statement or flow control blocks commits.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraWritesStalled.md"
+
+  - alert: GaleraNoProxyAvailable
+    expr: |
+      max by (deployment, cluster) (member:mariadb_galera_proxy_available:max) == 0
+      and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: No proxy of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is available
+      description: The database is up, but every proxy is down, is not scraped or has no healthy server.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraNoProxyAvailable.md"
+
+  - alert: GaleraClusterMetricsMissing
+    expr: |
+      (
+        group by (deployment, cluster) (last_over_time(mariadb_galera_observed[1d]))
+        unless on (deployment, cluster) mariadb_galera_observed
+      )
+      or absent_over_time(mariadb_galera_observed[1d])
+    for: 3m
+    labels: {severity: critical}
+    annotations:
+      summary: No metrics from {{ if $labels.cluster }}cluster {{ $labels.deployment }}/{{ $labels.cluster }}{{ else }}any Galera cluster{{ end }}
+      description: All members are down, or Prometheus cannot scrape them. Other alerts cannot fire.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraClusterMetricsMissing.md"
+
+  - alert: GaleraMemberInconsistent
+    expr: member:mariadb_galera_inconsistent:bool
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is inconsistent"
+      description: Galera removed the member because its data differs. It stays out until an operator rejoins it.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraMemberInconsistent.md"
+
+  - alert: GaleraJoinRefused
+    expr: |
+      member:mariadb_galera_join_refused:bool
+      unless on (deployment, cluster, member) member:mariadb_galera_inconsistent:bool
+      and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} refuses to join"
+      description: The member may have data that the cluster lacks. Run `galera-ctl rejoin` on it to see the choices.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraJoinRefused.md"
+
+  - alert: GaleraDiskFailing
+    expr: member:mariadb_galera_disk_failing:bool
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: A disk is failing on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: A test write fails, hangs or takes over 2 seconds. One such disk can stall all writes.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraDiskFailing.md"
+
+  - alert: GaleraPossibleDataLoss
+    expr: group by (deployment, cluster) (mariadb_galera_warning{code=~"EpochHistoryMismatch|BackupOfUnknownData"})
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} may be missing data
+      description: A backup or a member has data that the rest of the cluster lacks. Do not delete any disk or backup.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraPossibleDataLoss.md"
+
+  - alert: GaleraMemberDown
+    expr: |
+      (
+        group by (deployment, cluster, member) (mariadb_galera_healthy == 0)
+        or (member:mariadb_galera_seen_by_peers:max == 0 unless on (deployment, cluster, member) mariadb_galera_observed)
+      )
+      and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
+      unless on (deployment, cluster, member) member:mariadb_galera_inconsistent:bool
+      unless on (deployment, cluster, member) member:mariadb_galera_join_refused:bool
+      unless on (deployment, cluster, member) member:mariadb_galera_disk_failing:bool
+      unless on (deployment, cluster, member) member:mariadb_galera_crash_looping:bool
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is down"
+      description: The cluster still serves clients, but tolerates fewer failures. Run `galera-ctl status` for the reason.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraMemberDown.md"
+
+  - alert: GaleraMemberCrashLooping
+    expr: member:mariadb_galera_crash_looping:bool
+    for: 0m
+    labels: {severity: warning}
+    annotations:
+      summary: mariadbd keeps crashing on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: mariadbd crashed three times in a row or within an hour. Check mariadb.err.log.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraMemberCrashLooping.md"
+
+  - alert: GaleraSupervisorDown
+    expr: group by (deployment, cluster, member) (mariadb_galera_supervisor_running == 0 and mariadb_galera_healthy == 1)
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The supervisor is not running on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: mariadbd serves clients, but is not supervised. Run `monit start mariadb` on the member.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraSupervisorDown.md"
+
+  - alert: GaleraProxyDown
+    expr: |
+      member:mariadb_galera_proxy_available:max == 0
+      and on (deployment, cluster) member:mariadb_galera_proxy_available:max == 1
+      and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is down"
+      description: The proxy is down, is not scraped or has no healthy server. Another proxy is available.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraProxyDown.md"
+
+  - alert: GaleraMemberMetricsMissing
+    expr: |
+      member:mariadb_galera_seen_by_peers:max == 1
+      unless on (deployment, cluster, member) (mariadb_galera_observed or mariadb_galera_arbitrator_voting)
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: No metrics from {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: Its peers reach it, but Prometheus does not scrape it. Check the scrape configuration.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraMemberMetricsMissing.md"
+
+  - alert: GaleraDiskSpaceLow
+    expr: |
+      group by (deployment, cluster, member) (
+        mariadb_galera_disk_free_bytes < clamp(mariadb_galera_disk_size_bytes / 10, 512 * 2^20, 10 * 2^30)
+        or mariadb_galera_disk_free_inodes < 10000
+        or mariadb_galera_ephemeral_disk_free_bytes < 512 * 2^20
+      )
+      unless on (deployment, cluster, member) member:mariadb_galera_disk_failing:bool
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Disk space is low on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: The persistent or ephemeral disk is nearly full. A full disk can stall all writes.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraDiskSpaceLow.md"
+
+  - alert: GaleraTooManyConnections
+    expr: |
+      member:mariadb_galera_connections:ratio > 0.8
+      or (
+        max by (deployment, cluster, member) (mariadb_galera_proxy_connections / mariadb_galera_proxy_max_connections) > 0.9
+        unless on (deployment, cluster) member:mariadb_galera_connections:ratio > 0.8
+      )
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is near its connection limit"
+      description: At the limit, new clients wait or are rejected. Find the client that holds the connections.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraTooManyConnections.md"
+
+  - alert: GaleraCertificateExpiring
+    expr: min by (deployment, cluster) (mariadb_galera_certificate_remaining_seconds) < 30 * 86400
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: A certificate of cluster {{ $labels.deployment }}/{{ $labels.cluster }} expires within 30 days
+      description: Rotate the certificate that `galera-ctl status` names.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraCertificateExpiring.md"
+
+  - alert: GaleraBackupFailing
+    expr: group by (deployment, cluster) (mariadb_galera_backup_failing == 1)
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: Backups of cluster {{ $labels.deployment }}/{{ $labels.cluster }} are failing
+      description: >-
+        Taking, verifying or listing backups fails on
+        {{- range printf "mariadb_galera_backup_failing{deployment=%q,cluster=%q} == 1" $labels.deployment $labels.cluster
+        | query | sortByLabel "member" }} {{ .Labels.member }}{{ end }}.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraBackupFailing.md"
+
+  - alert: GaleraBackupTooOld
+    expr: |
+      max by (deployment, cluster) (mariadb_galera_backup_verified) == 0
+      unless on (deployment, cluster) mariadb_galera_backup_failing == 1
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} has no recent verified backup
+      description: No backup within verified_within has passed a test restore. Take a backup and verify it.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraBackupTooOld.md"
+
+  - alert: GaleraBinlogArchivingBehind
+    expr: |
+      min by (deployment, cluster) (mariadb_galera_backup_binlog_archive_behind) == 1
+      and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
+      unless on (deployment, cluster) mariadb_galera_backup_failing == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Binlog archiving is behind in cluster {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: A point-in-time restore would lack recent commits. Run `galera-ctl status` for the reason.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraBinlogArchivingBehind.md"
+
+  - alert: GaleraClusterAtRisk
+    expr: |
+      group by (deployment, cluster, code) (
+        last_over_time(mariadb_galera_warning{code=~"ClockSkew|CommitsNotSynced|EvenSizedCluster|IstWindowShort|MaintenanceExpired|MembersInOneAz|OutOfMemory|PcIgnoreQuorumSet|PcIgnoreSbSet|PeerLinksDown|QuorumInOneAz|SchemaMismatch|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
+      )
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} has the warning {{ $labels.code }}
+      description: The cluster works, but is exposed to a known risk. Run `galera-ctl status` for details.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraClusterAtRisk.md"

@@ -5,6 +5,7 @@
 #
 #   :packages            ci/test-packages
 #   :s3, :mariadb_11_8   ci/test-integrations
+#   :migration           ci/test-integrations
 #   :chaos               ci/test-chaos
 #   spec/cluster         ci/test if tagged :core, otherwise ci/test --extended
 #   spec/jobs            ci/test --extended if tagged :extended, otherwise ci/test

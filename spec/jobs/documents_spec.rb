@@ -38,7 +38,8 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'name only scripts and files that the job has' do
     found = scan_files(%r{/var/vcap/jobs/([a-z-]+)/((?:bin|config)/[A-Za-z0-9_./-]*[a-z])})
     expect(found).to include('docs/src/reference/files.md')
-    missing = found.transform_values { |all| all.reject { |job, file| job == 'any' || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") } } }
+    # The migration guides name the jobs of other releases.
+    missing = found.transform_values { |all| all.reject { |job, file| %w[any pxc-mysql mysql].include?(job) || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") } } }
     expect(missing.reject { |_, all| all.empty? }).to eq({})
   end
 

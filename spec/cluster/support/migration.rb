@@ -1,0 +1,70 @@
+# frozen_string_literal: true
+
+require_relative '../../../ci/lab.d/source_servers'
+require_relative 'cluster_helpers'
+
+# A page in docs/src/how-to/migrate.
+class MigrationGuide
+  # `place` is the block's first line without "# On ".
+  Block = Struct.new(:place, :script)
+
+  def initialize(release) = @text = File.read(File.join(RELEASE_DIR, 'docs/src/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
+
+  # The shell blocks of the section whose heading starts with `heading`.
+  def blocks(heading)
+    section = @text[/^\#{2,3} #{heading}\b.*?(?=^\#{2,3} )/m] or raise "the guide has no section #{heading}"
+    code(section, 'sh').map { |script| Block.new(script[/\A# On (.*)/, 1], script) }
+  end
+
+  # The properties that the guide sets, in the format of `Lab#up`.
+  def properties = YAML.safe_load(code(@text, 'yaml').first.sub('((app_password))', 'secret')).transform_keys { |name| "mariadb.#{name}" }
+
+  private
+
+  def code(text, language) = text.scan(/^( *)```#{language}\n(.*?)^ *```/m).map { |indent, body| body.gsub(/^#{indent}/, '') }
+end
+
+# A source server on an extra VM in the lab's network, with the paths and the default settings of its BOSH release.
+class OldMember
+  NUMBER = 50
+  ADDRESS = Lab::Network.address(NUMBER)
+  SOCKET = '/var/vcap/sys/run/old.sock'
+
+  attr_reader :vm
+
+  def initialize(lab, server)
+    @prefix, @mysql_version = Lab::SourceServers.prefix(server), server[/\Amysql-(.*)/, 1]
+    @vm = Lab::Vm.new({ 'name' => "#{server}/1", 'number' => NUMBER }, lab.dir, Lab::Network.new(lab.name))
+  end
+
+  def start
+    vm.boot
+    package, job = @mysql_version ? ["percona-xtradb-cluster-#{@mysql_version}", 'pxc-mysql'] : %w[mariadb mysql]
+    File.symlink(@prefix, vm.vcap('packages', package))
+    FileUtils.mkdir_p(vm.vcap('jobs', job, 'config'))
+    File.write(vm.vcap('jobs', job, 'config/mylogin.cnf'), "[client]\nuser=root\nsocket=#{SOCKET}\n")
+    common = %W[--no-defaults --user=root --basedir=#{@prefix} --datadir=/tmp/data]
+    initialize_data = @mysql_version ? ["#{@prefix}/bin/mysqld", *common, *options, '--initialize-insecure'] : ["#{@prefix}/bin/mysql_install_db", *common]
+    installed = vm.exec(*initialize_data)
+    raise "cannot initialize #{vm.name}: #{installed}" unless installed.ok?
+    vm.exec('sh', '-c', '"$@" >/var/vcap/sys/log/server.log 2>&1 &', 'sh', "#{@prefix}/bin/mysqld", *common, *options, "--socket=#{SOCKET}",
+            *%w[--server-id=1 --log-bin=mysql-bin --binlog-format=ROW --skip-name-resolve --event-scheduler=ON --performance-schema=OFF])
+    Lab.wait("#{vm.name} to accept connections", 60, pause: 0.5) { client('SELECT 1').ok? }
+  end
+
+  def sql(statements) = client(statements).tap { |result| raise "#{vm.name}: #{result}" unless result.ok? }.out
+
+  def client(statements, user: 'root')
+    vm.exec("#{@prefix}/bin/mysql", *%W[--no-defaults --user=#{user} --socket=#{SOCKET} --default-character-set=utf8mb4 --skip-column-names], stdin: statements)
+  end
+
+  private
+
+  def options
+    return %w[--character-set-server=utf8 --collation-server=utf8_unicode_ci --sql-mode=NO_AUTO_CREATE_USER,NO_ENGINE_SUBSTITUTION,STRICT_ALL_TABLES] unless @mysql_version
+    # pxc-release enables GTIDs only without Galera. One series tests each setting.
+    %w[--character-set-server=utf8mb4 --collation-server=utf8mb4_0900_ai_ci --authentication-policy=mysql_native_password --mysqlx=OFF
+       --require-secure-transport=ON --innodb-redo-log-capacity=8M] +
+      (@mysql_version == '8.4' ? %w[--mysql-native-password=ON --gtid-mode=ON --enforce-gtid-consistency=ON] : [])
+  end
+end

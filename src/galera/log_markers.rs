@@ -227,6 +227,8 @@ pub enum LogMarkerKind {
     TablespaceMissing,
     /// A replicated DDL failed on this member and Galera ignored the error, so the schema differs from its peers'.
     DdlErrorIgnored,
+    /// A replicated row change could not be applied, which starts an inconsistency vote.
+    ApplyFailed,
     /// The server's crash handler logged a fatal signal.
     Crashed,
     /// InnoDB shut down cleanly, so all commits are on disk.
@@ -301,6 +303,8 @@ pub fn log_markers_of_last_run(log: &str) -> Vec<LogMarker> {
         }
         let earlier = markers.iter().position(|e| e.kind == kind).map(|at| markers.remove(at));
         let count = earlier.as_ref().map_or(0, |e| e.count).saturating_add(1);
+        // The rest of the message can contain the row's values.
+        let line = if kind == LogMarkerKind::ApplyFailed { line.split(';').next().unwrap_or(line) } else { line };
         let text = || line.trim().chars().take(MAX_LINE_CHARS).collect();
         let last_line = earlier.filter(LogMarker::is_voted_out_for_successful_write).map_or_else(text, |e| e.last_line);
         markers.push(LogMarker { kind, last_line, count });
@@ -314,6 +318,22 @@ impl LogMarker {
     pub fn is_voted_out_for_successful_write(&self) -> bool {
         self.kind == LogMarkerKind::Inconsistent && self.last_line.contains("Vote 0 (success) on ")
     }
+}
+
+/// Returns the table, as `schema.table`, to which the last server run failed to apply a replicated row change.
+pub fn table_of_failed_apply(markers: &[LogMarker]) -> Option<String> {
+    parse_failed_apply(&markers.iter().find(|marker| marker.kind == LogMarkerKind::ApplyFailed)?.last_line)
+}
+
+/// Returns the table that an applier's error line names; `None` for any other line.
+fn parse_failed_apply(line: &str) -> Option<String> {
+    // Masking has replaced the spaces in this message.
+    let message = line.split_once("[ERROR] Slave SQL: ")?.1.replace('\u{a0}', " ");
+    let table = match message.strip_prefix("Error executing row event: 'Table '") {
+        Some(rest) => rest.split_once("' doesn't exist")?.0,
+        None => message.strip_prefix("Could not execute ")?.split_once(" event on table ")?.1.split(';').next()?,
+    };
+    Some(table.to_owned())
 }
 
 /// Removes a client's SQL statement from the end of a log line. The statement is untrusted and may contain a password.
@@ -365,6 +385,7 @@ fn classify_line(line: &str) -> Option<LogMarkerKind> {
         () if any(&MISSING_TABLESPACE_MARKERS) => LogMarkerKind::TablespaceMissing,
         () if has("[ERROR]") && has(" got signal ") => LogMarkerKind::Crashed,
         () if has("Shutdown completed; log sequence number") => LogMarkerKind::InnodbShutdownComplete,
+        () if parse_failed_apply(line).is_some() => LogMarkerKind::ApplyFailed,
         () => return None,
     })
 }
@@ -388,6 +409,24 @@ pub fn last_component_status(markers: &[LogMarker]) -> Option<(bool, Option<u32>
 mod tests {
     use super::*;
     use crate::table_test::{self, check_all_rows};
+
+    #[test]
+    fn failed_apply_names_the_table_without_row_values() {
+        let rows = [
+            (
+                "Could not execute Write_rows_v1 event on table x.t; Duplicate entry 'secret' for key 'PRIMARY'",
+                Some("x.t"),
+            ),
+            ("Error executing row event: 'Table 'x.t' doesn't exist', Internal MariaDB error code: 1146", Some("x.t")),
+            ("Error 'Could not execute a event on table x.t;' on query", None),
+        ];
+        for (message, table) in rows {
+            let line = format!("2026-12-21  2:22:02 7 [ERROR] Slave SQL: {message}\n");
+            let markers = log_markers_of_last_run(&crate::untrusted_log_text::copy_with_client_text_masked(&line));
+            assert_eq!(table_of_failed_apply(&markers).as_deref(), table, "{message}");
+            assert!(markers.iter().all(|marker| !marker.last_line.contains("secret")), "{markers:?}");
+        }
+    }
 
     // Galera also logs an IST after every SST.
     #[test]

@@ -67,6 +67,9 @@ pub struct WsrepStatus {
     /// The server's `read_only` variable.
     pub read_only: bool,
     pub provider_version: String,
+    /// The number in the server's `version` variable, such as `10.11.19`; empty if unknown.
+    #[serde(default)]
+    pub server_version: String,
     /// The `wsrep_on` variable. If false, the server accepts writes without replicating them.
     #[serde(default = "default_wsrep_on")]
     pub wsrep_on: bool,
@@ -147,6 +150,7 @@ impl WsrepStatus {
             desync_count: number("wsrep_desync_count").and_then(|n| u32::try_from(n).ok()).unwrap_or_default(),
             read_only,
             provider_version: text("wsrep_provider_version").to_owned(),
+            server_version: text("version").split('-').next().unwrap_or_default().to_owned(),
             wsrep_on: !text("wsrep_on").eq_ignore_ascii_case("off"),
             desync: is_on(text("wsrep_desync")),
             reject_queries: !matches!(text("wsrep_reject_queries"), "" | "NONE"),

@@ -257,7 +257,8 @@ fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatu
     let rows: Vec<(String, String)> = connection
         .query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name = 'Threads_connected'")?;
     let variables: Vec<(String, String)> = connection.query(
-        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' OR Variable_name IN ('read_only', 'max_connections')",
+        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' \
+         OR Variable_name IN ('read_only', 'max_connections', 'version')",
     )?;
     // If a name is both a variable and a status value, the status value wins.
     let rows: BTreeMap<String, String> = variables.into_iter().chain(rows).collect();

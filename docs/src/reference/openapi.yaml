@@ -109,6 +109,9 @@ paths:
                     nullable: true
                     description: Write statements that are blocked although Galera reports the member as healthy
                     required: [stalled_secs, blocked_statement, running_statement, lock_holders, lock_holders_confirmed, idle_lock_session_id]
+                  lock_wait: {type: object, nullable: true, description: "Like write_stall, for a table lock that has blocked writes for less than 30 s"}
+                  client_connections: {type: integer, nullable: true, description: "Number of client sessions, or null outside a primary component"}
+                  proxies: {type: array, items: {type: object, required: [name, writer_index]}, description: Same as GET /v1/proxies}
                   stall_damping_active: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did so in the last 45 s"}
                   schema:
                     type: object

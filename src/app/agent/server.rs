@@ -87,7 +87,7 @@ pub(super) struct AgentState {
     pub(super) deployment: String,
     pub(super) config_dirs: Vec<PathBuf>,
     pub(super) maintenance: Arc<MaintenanceManager>,
-    pub(super) client_drain: ProxyStatusAndDrainTracker,
+    pub(super) client_drain: Arc<ProxyStatusAndDrainTracker>,
     instance_id: String,
     credentials: BasicAuthCredentials,
     wake_observer: SyncSender<()>,
@@ -194,6 +194,8 @@ impl AgentState {
         let fallback =
             ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
         let shared_poll = Arc::clone(&cluster_poll);
+        let client_drain = Arc::new(ProxyStatusAndDrainTracker::default());
+        let proxy_tracker = Arc::clone(&client_drain);
         std::thread::Builder::new().name("observer".into()).spawn(move || {
             let mut last: Option<MemberHealth> = None;
             let (mut stall_damping, origin) = (WriteStallDamper::default(), Instant::now());
@@ -201,6 +203,7 @@ impl AgentState {
             loop {
                 let started_at = Instant::now();
                 let mut observation = observer.observe();
+                observation.proxies = proxy_tracker.proxy_statuses();
                 let peer_served_at = match fallback.is_another_member_serving(&observation) {
                     Some(serves) => serves.then_some(started_at),
                     None => latest_poll(&shared_poll).and_then(|watched| watched.peer_served_at),
@@ -243,7 +246,6 @@ impl AgentState {
         })?;
         let credentials =
             BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref());
-        let client_drain = ProxyStatusAndDrainTracker::default();
         Ok(Arc::new(AgentState {
             member_config,
             deployment: config.deployment.clone(),

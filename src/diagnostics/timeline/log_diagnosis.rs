@@ -145,6 +145,9 @@ fn observation_from_log(
             SqlProbe::Closed { reason: "not opened yet".to_owned() }
         },
         write_stall: None,
+        lock_wait: None,
+        client_connections: None,
+        proxies: Vec::new(),
         stall_damping_active: false,
         missing_tables: Vec::new(),
         schema: None,

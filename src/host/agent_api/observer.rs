@@ -27,7 +27,7 @@ use crate::schema_monitor::SchemaChecksumMonitor;
 use crate::sql::SqlProberWithFallbackConnection;
 use crate::supervisor_poller::SupervisorPoller;
 use crate::write_rate_and_size_monitor::WriteRateAndSizeMonitor;
-use crate::write_stalls::{WriteStallContext, WriteStallDetector};
+use crate::write_stalls::{STALL_THRESHOLD, WriteStallContext, WriteStallDetector, count_client_sessions};
 use crate::{backup_status_file, clock, oom_and_swap, ports};
 
 /// Galera's default port for incremental state transfers.
@@ -47,7 +47,14 @@ struct ErrorLogScan {
 struct WriteStallCache {
     checked_at: Option<Instant>,
     detector: WriteStallDetector,
-    last: Option<WriteStall>,
+    last: SessionSummary,
+}
+
+/// The facts that the agent takes from the process list.
+#[derive(Debug, Clone, Default)]
+struct SessionSummary {
+    stall: Option<WriteStall>,
+    client_connections: Option<u64>,
 }
 
 /// Collects observations of the local member for the agent. Holds the state that spans observations, such as a disk
@@ -120,7 +127,12 @@ impl MemberObserver {
             observation.missing_tables =
                 scan.missing_tables.into_iter().filter(|table| datadir.is_tablespace_missing(table)).collect();
             observation.missing_tables.extend(datadir.tables_missing_from_sst());
-            observation.write_stall = self.detect_write_stall(&observation);
+            let sessions = self.check_sessions(&observation).unwrap_or_default();
+            observation.client_connections = sessions.client_connections;
+            match sessions.stall {
+                Some(stall) if stall.stalled_secs >= STALL_THRESHOLD.as_secs() => observation.write_stall = Some(stall),
+                early => observation.lock_wait = early.filter(|stall| stall.running_statement.is_none()),
+            }
             if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.capacity_monitor.lock()) {
                 observation.capacity = monitor.poll(&self.sql, server, started_at.elapsed());
             }
@@ -180,8 +192,8 @@ impl MemberObserver {
         cached.1.clone()
     }
 
-    /// Checks for stalled writes, at most every 5 s and only in a primary component, where the member may have clients.
-    fn detect_write_stall(&self, observation: &Observation) -> Option<WriteStall> {
+    /// Counts clients and checks for stalled writes, at most every 5 s and only in a primary component.
+    fn check_sessions(&self, observation: &Observation) -> Option<SessionSummary> {
         const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
         let mut cached = self.write_stalls.lock().ok()?;
         // If another, slow member has paused the cluster with flow control, moving clients gains nothing, and they
@@ -204,10 +216,13 @@ impl MemberObserver {
                     admin_user: &server.admin_user,
                 };
                 let locks = || self.sql.list_metadata_locks(&server.socket, &server.admin_user).unwrap_or_default();
-                cached.last = cached.detector.detect_stall(&sessions, server_state, locks, Instant::now());
+                cached.last = SessionSummary {
+                    stall: cached.detector.detect_stall(&sessions, server_state, locks, Instant::now()),
+                    client_connections: Some(count_client_sessions(&sessions, &server.admin_user)),
+                };
             }
         }
-        cached.last.clone()
+        Some(cached.last.clone())
     }
 
     /// Returns `mariadbd` crash statistics. Only the journal's tail is read, so the total is accumulated here to keep

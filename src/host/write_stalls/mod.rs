@@ -14,7 +14,10 @@ use protocol::types::observation::WriteStall;
 
 /// Time that a statement must be blocked before a write stall is reported. A commit normally waits for milliseconds,
 /// but a statement in total order waits for everything ahead of it.
-const STALL_THRESHOLD: Duration = Duration::from_secs(30);
+pub const STALL_THRESHOLD: Duration = Duration::from_secs(30);
+
+/// Time after which a wait for a table lock is reported. Unlike a slow statement, such a wait may never end.
+const LOCK_WAIT_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// Process list states of a statement that waits for its turn in Galera's total order.
 const TOTAL_ORDER_WAIT_STATES: [&str; 3] =
@@ -143,8 +146,8 @@ pub struct WriteStallDetector {
 }
 
 impl WriteStallDetector {
-    /// Processes a new process list sample, and returns a stall if a statement has been blocked for at least 30 s.
-    /// `locks` is called only during a stall.
+    /// Processes a new process list sample, and returns a stall if a statement has been blocked for at least
+    /// [`STALL_THRESHOLD`], or has waited for a table lock for 5 s. `locks` is called only in those cases.
     pub fn detect_stall(
         &mut self,
         sessions: &[ProcesslistSession],
@@ -166,7 +169,10 @@ impl WriteStallDetector {
             let since = self.blocked_since.get(&(s.id, s.query_id)).copied().unwrap_or(now);
             now.saturating_duration_since(since)
         };
-        let longest = blocked.iter().map(|s| waited(s)).max().filter(|long| *long >= STALL_THRESHOLD)?;
+        let waits_for_lock =
+            blocked.iter().any(|s| s.state == METADATA_LOCK_WAIT_STATE && waited(s) >= LOCK_WAIT_THRESHOLD);
+        let longest =
+            blocked.iter().map(|s| waited(s)).max().filter(|long| waits_for_lock || *long >= STALL_THRESHOLD)?;
         // Find the statement that all others are queued behind. Prefer an applier's, which is certainly in total order.
         // A client's DDL may run outside it, with `wsrep_on=OFF`.
         let applier_ddl = blocked.iter().find(|s| s.is_applier() && s.is_ddl());
@@ -200,6 +206,12 @@ impl WriteStallDetector {
             idle_lock_session_id: holders.idle_holder_id,
         })
     }
+}
+
+/// Counts the sessions that belong neither to the server itself nor to `admin_user`.
+pub fn count_client_sessions(sessions: &[ProcesslistSession], admin_user: &str) -> u64 {
+    let clients = sessions.iter().filter(|s| ![SYSTEM_USER, "event_scheduler", admin_user].contains(&s.user.as_str()));
+    u64::try_from(clients.count()).unwrap_or(u64::MAX)
 }
 
 /// Describes a Galera applier whose statement was waiting for a lock in both process list samples, if there is one.
@@ -276,7 +288,30 @@ mod tests {
         let results = polls
             .iter()
             .map(|(s, now)| detector.detect_stall(now, context, Vec::new, started_at + Duration::from_secs(*s)));
-        results.last().flatten()
+        results.last().flatten().filter(|stall| stall.stalled_secs >= STALL_THRESHOLD.as_secs())
+    }
+
+    #[test]
+    fn only_a_lock_wait_is_reported_before_the_stall_threshold() {
+        let queued = vec![session(121, "app", "Query", "Waiting for certification", "INSERT INTO t")];
+        let rows = [
+            (sessions_blocked_by_lock_tables(), 4, None),
+            (sessions_blocked_by_lock_tables(), 5, Some(5)),
+            (queued, 29, None),
+        ];
+        check_all_rows(rows, |(sessions, seconds, expected)| {
+            let (started_at, mut detector) = (Instant::now(), WriteStallDetector::default());
+            let context =
+                WriteStallContext { ddl_in_progress: true, flow_control_requested: false, admin_user: "vcap" };
+            detector.detect_stall(&sessions, context, Vec::new, started_at);
+            let found = detector.detect_stall(&sessions, context, Vec::new, started_at + Duration::from_secs(seconds));
+            assert_eq!(found.map(|stall| stall.stalled_secs), expected);
+        });
+    }
+
+    #[test]
+    fn server_threads_and_the_administrator_are_not_clients() {
+        assert_eq!(count_client_sessions(&sessions_blocked_by_lock_tables(), "vcap"), 4);
     }
 
     // Covers: T6

@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use galera::gvwstate::SavedView;
-use galera::log_markers::LogMarker;
+use galera::log_markers::{LogMarker, table_of_failed_apply};
 use galera::position::Position;
 use galera::release_series::ReleaseSeries;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
@@ -30,6 +30,7 @@ use super::process_and_crashes::{CrashStats, ServerProcess};
 use super::schema_fingerprint::SchemaSummary;
 use crate::backup::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
+use crate::rules::switchover::ProxyStatus;
 use crate::state::MemberState;
 
 /// A snapshot of one member, collected by that member's agent.
@@ -53,6 +54,16 @@ pub struct Observation {
     /// Set once write statements on this member have been blocked for some time.
     #[serde(default)]
     pub write_stall: Option<WriteStall>,
+    /// Set while writes wait for a table lock, but not yet for long enough to count as `write_stall`. Only the
+    /// diagnosis uses it.
+    #[serde(default)]
+    pub lock_wait: Option<WriteStall>,
+    /// Number of client sessions, without the local administrator's. Only counted in a primary component.
+    #[serde(default)]
+    pub client_connections: Option<u64>,
+    /// The proxies that recently health-checked this member, each with its writer.
+    #[serde(default)]
+    pub proxies: Vec<ProxyStatus>,
     /// Whether the agent keeps clients away from this member because of a write stall. This continues for a while after
     /// the stall ends, to avoid flapping.
     #[serde(default)]
@@ -189,6 +200,16 @@ impl Observation {
     /// The member may hold the only copy of a transaction that was acknowledged to a client.
     pub fn has_write_that_failed_on_peers(&self) -> bool {
         self.log_findings.iter().any(LogMarker::is_voted_out_for_successful_write)
+    }
+
+    /// Returns the table over which this member lost an inconsistency vote, if the error log names it. The side on
+    /// which the write failed logs the table: this member, or else its `peers`.
+    pub fn inconsistent_table(&self, peers: &[PeerStatus]) -> Option<String> {
+        if !self.has_write_that_failed_on_peers() {
+            return table_of_failed_apply(&self.log_findings);
+        }
+        let mut others = peers.iter().filter_map(PeerStatus::observation).filter(|o| o.member.name != self.member.name);
+        others.find_map(|other| table_of_failed_apply(&other.log_findings))
     }
 
     /// Returns a counter that grows while position recovery does I/O, or 0 if recovery keeps failing: retries do not

@@ -39,6 +39,8 @@ fn member_row(peer: &PeerStatus) -> [String; 4] {
 fn state_label(observation: &Observation) -> String {
     match (&observation.wsrep, observation.supervisor.status()) {
         (Some(wsrep), _) if !wsrep.wsrep_on => "wsrep_on=OFF".into(),
+        (Some(_), _) if observation.is_inconsistent() => "Inconsistent".into(),
+        (None, _) if observation.process.as_ref().is_some_and(|process| process.has_sst_script) => "Joiner".into(),
         (Some(wsrep), _) if wsrep.is_primary() => wsrep.local_state_comment.clone(),
         (Some(_), _) => "non-primary".into(),
         (None, Some(supervisor)) => format!("{:?}", supervisor.phase).to_lowercase(),

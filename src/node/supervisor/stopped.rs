@@ -8,12 +8,13 @@ use anyhow::Result;
 use galera::log_markers::is_state_transfer_required;
 use host::agent_api::client::AgentClient;
 use host::clock::boot_uuid;
+use host::disk_usage::observe_disk_space;
 use host::log::LogLevel;
 use host::processes::{ProcessHandle, find_mariadbd, kill_orphaned_sst_processes};
 use host::{log, mariadbd, offline_position, startup_setup};
 use protocol::maintenance::BlockedByMaintenance;
 use protocol::rules::force_advice::{ForcedBootstrapAdvice, advise_forced_bootstrap};
-use protocol::rules::join::JoinRefused;
+use protocol::rules::join::{JoinRefused, explain_full_disk};
 use protocol::rules::position::{DatadirInspection, detect_position_regression};
 use protocol::rules::startup::{StartDecision, WaitReason, decide_start};
 use protocol::supervisor::activity_text::SupervisorActivity;
@@ -195,20 +196,23 @@ impl SupervisorRuntime {
             self.log_decision_if_changed(&message, &message, (LogLevel::Warn, message.clone()));
             return Ok(());
         }
+        let full_disk = matches!(decision, StartDecision::RefuseJoin(JoinRefused::OwnPositionUnknown(_)))
+            .then(|| explain_full_disk(&own.position_status, &observe_disk_space(&self.config.paths.state_dir)))
+            .flatten();
         // Omit the "wait:" prefix from the status text, because the phase already says so.
         let wait_reason = match &decision {
             StartDecision::Wait(wait) => Some(self.describe_wait(wait, own, statuses)),
             StartDecision::RetryJoin(reason) => Some(reason.to_string()),
-            _ => None,
+            _ => full_disk.clone(),
         };
-        let summary = summarize_decision(&decision);
+        let summary = full_disk.clone().map_or_else(|| summarize_decision(&decision), |text| (LogLevel::Error, text));
         match wait_reason {
             Some(reason) => self.log_decision_if_changed(&format!("wait: {reason}"), &reason, summary),
             None => self.log_decision_if_changed(&decision.to_string(), &decision.to_string(), summary),
         }
         if let SupervisorStage::Waiting { join_refusal, .. } = &mut self.stage {
             *join_refusal = match &decision {
-                StartDecision::RefuseJoin(reason) => Some(reason.to_string()),
+                StartDecision::RefuseJoin(reason) => Some(full_disk.unwrap_or_else(|| reason.to_string())),
                 _ => None,
             };
         }

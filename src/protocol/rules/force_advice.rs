@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::bootstrap::{
-    BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, ProofNote, prove_forced, suggest_forced_bootstrap,
+    BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, MemberBlockerOrLoss, ProofNote, prove_forced,
+    suggest_forced_bootstrap,
 };
 use crate::format::{capitalize_sentence, group_by_key};
 use crate::operator_instruction::OperatorInstruction;
@@ -154,8 +155,10 @@ pub fn advise_forced_bootstrap(
 }
 
 fn describe_data_loss(members: &[&ExcludedMember], data_loss: &str) -> String {
-    let each = if members.len() > 1 { "each of " } else { "" };
-    format!(". This accepts data loss on {each}{}: {data_loss}", join_names(members.iter().map(|l| l.member.as_str())))
+    let names = join_names(members.iter().map(|l| l.member.as_str()));
+    let adds_nothing = data_loss == MemberBlockerOrLoss::CommitsUnknownUnreachable.to_string();
+    let detail = if adds_nothing { String::new() } else { format!(" ({data_loss})") };
+    format!(". Transactions that exist only on {names} will be lost{detail}")
 }
 
 #[cfg(test)]
@@ -261,8 +264,14 @@ mod tests {
         let rows = [
             (
                 vec![reachable(down_member(0, 8)), reachable(down_member(1, 9)), unreachable_peer(2)],
-                "This accepts data loss on mysql/2: it may have unreplicated commits",
+                "Transactions that exist only on mysql/2 will be lost",
                 "unreachable member",
+            ),
+            (
+                vec![reachable(down_member(0, 8)), unreachable_peer(1), unreachable_peer(2)],
+                "split-brain risk: mysql/1, mysql/2 could form a second cluster. Do not start them until they can \
+                 reach mysql/0",
+                "unreachable majority",
             ),
             (
                 vec![reachable(torn), unreachable_peer(0), unreachable_peer(2)],

@@ -51,7 +51,7 @@ use crate::format::format_names;
 use crate::shell_commands::REJOIN_COMMAND;
 use crate::state::MemberState;
 use crate::types::epoch::ExtraCommits;
-use crate::types::observation::Observation;
+use crate::types::observation::{HostStatus, Observation};
 use crate::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
 /// Reason why a member may join the primary component.
@@ -377,6 +377,17 @@ pub fn check_join(
     })
 }
 
+/// Explains an unknown position that is probably caused by a full disk. In that case the operator must free space
+/// instead of abandoning the data. Returns `None` in any other case.
+pub fn explain_full_disk(position: &PositionStatus, host: &HostStatus) -> Option<String> {
+    (host.is_disk_full() && position.is_position_recovery_retryable()).then(|| {
+        format!(
+            "DiskFull: the persistent disk is full, and the position is {position}. Free space or enlarge the disk; \
+             position recovery is then retried automatically. Do not abandon the data"
+        )
+    })
+}
+
 /// Formats a join refusal without the diagnosis code and the suggested command, which status pages show separately.
 pub fn join_refusal_message(refusal: &JoinRefused) -> String {
     match refusal {
@@ -420,6 +431,19 @@ mod tests {
     use crate::state::{MemberStateFields, PendingJoin};
     use crate::types::epoch::{Epoch, EpochHistory};
     use crate::types::position_status::PositionSource;
+
+    #[test]
+    fn full_disk_explains_only_a_failed_position_recovery() {
+        let rows = [
+            (UnknownPositionReason::RecoveryFailed, 0, true),
+            (UnknownPositionReason::RecoveryFailed, 1 << 30, false),
+            (UnknownPositionReason::Inconsistent, 0, false),
+        ];
+        check_all_rows(rows, |(reason, free_bytes, expected)| {
+            let host = HostStatus { free_bytes: Some(free_bytes), ..HostStatus::default() };
+            assert_eq!(explain_full_disk(&PositionStatus::unknown(reason, "it failed"), &host).is_some(), expected);
+        });
+    }
 
     fn known_at(seqno: u64) -> PositionStatus {
         PositionStatus::Known {

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use clap::Args;
 use diagnostics::backup_summary;
-use galera::log_markers::LogMarker;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
@@ -20,7 +19,7 @@ use host::observe::{self, free_disk_bytes};
 use host::{backup_status_file, print_line};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
-use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join};
+use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join, explain_full_disk};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::terminal_text::wrap_indented;
@@ -53,7 +52,8 @@ impl RejoinArgs {
     /// Prints what abandoning the data would lose, and abandons it if the operator has decided to.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         self.member.ensure_is_local(&config.cluster, &config.instance)?;
-        let observation = observe::observe_local_member(config)?;
+        let observation =
+            Observation { log_findings: last_run_log_markers(config), ..observe::observe_local_member(config)? };
         let data_id = local_data_id(&observation);
         if let Some(given) = self.abandon_data.as_ref().filter(|given| !given.is_empty() && **given != data_id) {
             return Ok(print_refusal(&RejoinRefused::PositionMismatch(&config.instance, &data_id, given)));
@@ -65,18 +65,28 @@ impl RejoinArgs {
             }
             return Ok(ProgramExit::Done);
         }
+        if self.abandon_data.is_none()
+            && let Some(explanation) = explain_full_disk(&observation.position_status, &observation.host)
+        {
+            print_wrapped(&format!("{explanation}."));
+            return Ok(ProgramExit::Done);
+        }
         let others = AgentClient::poll_peers(config, false);
         let primaries = find_primary_components(others.iter().filter_map(|v| v.observation()));
         let loss = match check_abandon_data(&observation, &primaries) {
             Ok(loss) => loss,
             Err(reason) => return Ok(print_refusal(&reason)),
         };
-        print_wrapped(&format!("Position of {}: {}.", config.instance, observation.position_status));
         if loss == AbandonDataLoss::NoData {
             print_line!("This member has no data and will join automatically.");
             return Ok(ProgramExit::Done);
         }
-        print_wrapped(&format!("At stake: {loss}."));
+        if is_inconsistent(&observation) {
+            print_wrapped(&describe_inconsistency(&config.instance, observation.inconsistent_table(&others)));
+        } else {
+            print_wrapped(&format!("Position of {}: {}.", config.instance, observation.position_status));
+            print_wrapped(&format!("At stake: {loss}."));
+        }
         if self.abandon_data.is_none() && can_join_automatically(&observation, &primaries) {
             print_wrapped(&if observation.crashes.is_crash_loop() {
                 format!(
@@ -130,6 +140,14 @@ fn is_inconsistent(observation: &Observation) -> bool {
         || observation.is_inconsistent()
 }
 
+fn describe_inconsistency(member: &str, table: Option<String>) -> String {
+    let table = table.map_or(String::new(), |table| format!(" The difference was found in table {table}."));
+    format!(
+        "{member} was removed from the cluster because its data is inconsistent.{table} It may hold rows that no other \
+         member has."
+    )
+}
+
 fn can_join_automatically(observation: &Observation, primaries: &PrimaryComponents) -> bool {
     matches!(primaries, PrimaryComponents::One(primary) if check_join(&observation.position_status, &observation.member_state, primary).is_ok())
 }
@@ -148,8 +166,7 @@ fn report_and_check_disk_space(config: &MemberConfig) -> Result<bool> {
 fn print_choices(config: &MemberConfig, data_id: &str, observation: &Observation) {
     let quarantine_dir = config.mariadb.data_dir.with_extension("abandoned-TIME").display().to_string();
     let inconsistent = is_inconsistent(observation);
-    let applied_failed_writeset =
-        inconsistent && last_run_log_markers(config).iter().any(LogMarker::is_voted_out_for_successful_write);
+    let applied_failed_writeset = inconsistent && observation.has_write_that_failed_on_peers();
     let (cluster, local_name) = (&config.cluster, config.instance.as_str());
     print_line!(
         "{}",

@@ -144,18 +144,24 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
         method => method?,
     };
     // The members that can be fenced record the bootstrap intent before the bootstrap.
-    let notified_count = evidence
+    let notified: Vec<&str> = evidence
         .reachable
         .iter()
         .filter(|o| !(force.accepts_loss_of(&o.member.name) && fencing_blocker(o).is_some()))
-        .count();
+        .map(|o| o.member.name.as_str())
+        .collect();
+    let minority_note = (!evidence.is_majority(notified.len())).then(|| {
+        let names = evidence.cluster.members.iter().map(|member| member.name.clone());
+        let not_notified = names.filter(|name| !notified.contains(&name.as_str())).collect();
+        ProofNote::NoMajorityNotified { bootstrapped: force.node.clone(), not_notified }
+    });
     Ok(BootstrapProof {
         rule: ProofRule::Forced,
         member: force.node.clone(),
         position: chosen.filter(|_| !force.new_state_uuid),
         method,
         epoch_history: epoch_history_for(evidence, node),
-        notes: forced_proof_notes(node, evidence.is_majority(notified_count)),
+        notes: forced_proof_notes(node, minority_note),
         excluded: losses
             .into_iter()
             .map(|(member, loss)| ExcludedMember { member, possible_loss: loss.to_string() })
@@ -175,7 +181,7 @@ fn has_restored_data(evidence: &BootstrapEvidence, node: &Observation, name: &st
     })
 }
 
-fn forced_proof_notes(node: &Observation, majority_notified: bool) -> Vec<ProofNote> {
+fn forced_proof_notes(node: &Observation, minority_note: Option<ProofNote>) -> Vec<ProofNote> {
     let torn = matches!(
         node.position_status,
         PositionStatus::Unknown {
@@ -183,8 +189,7 @@ fn forced_proof_notes(node: &Observation, majority_notified: bool) -> Vec<ProofN
             ..
         }
     );
-    let few = (!majority_notified).then_some(ProofNote::NoMajorityNotified);
-    few.into_iter().chain(torn.then_some(ProofNote::DataMayBeTorn)).collect()
+    minority_note.into_iter().chain(torn.then_some(ProofNote::DataMayBeTorn)).collect()
 }
 
 fn unknown_member_error(unknown_name: &str, cluster: &ClusterTopology) -> ForcedBootstrapRefused {

@@ -247,7 +247,10 @@ pub enum ProofNote {
     UnreachableAndNotInLastView(String),
     /// Only a minority of the members records this forced bootstrap. The others could bootstrap a second cluster until
     /// they reach a member that knows of it.
-    NoMajorityNotified,
+    NoMajorityNotified {
+        bootstrapped: String,
+        not_notified: Vec<String>,
+    },
     /// An SST may have left partially written files on the chosen member, and joiners would receive copies of them.
     DataMayBeTorn,
 }
@@ -264,10 +267,15 @@ impl fmt::Display for ProofNote {
             ProofNote::UnreachableAndNotInLastView(member) => {
                 write!(f, "{member} is not reachable; it was not in the last primary view")
             }
-            ProofNote::NoMajorityNotified => f.write_str(
-                "a majority of the members cannot be notified of this bootstrap and could bootstrap a second cluster \
-                 automatically. Start them only when they can reach this member",
-            ),
+            ProofNote::NoMajorityNotified { bootstrapped, not_notified } => {
+                let (them, they) = if not_notified.len() == 1 { ("it", "it") } else { ("them", "they") };
+                write!(
+                    f,
+                    "split-brain risk: {} could form a second cluster. Do not start {them} until {they} can reach \
+                     {bootstrapped}",
+                    format_names(not_notified)
+                )
+            }
             ProofNote::DataMayBeTorn => f.write_str(
                 "an SST may have left torn files on the bootstrapped member; check its tables before clients write: \
                  `/var/vcap/packages/mariadb/bin/mariadb-check --all-databases \

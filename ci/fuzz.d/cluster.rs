@@ -3,6 +3,8 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use diagnostics::diagnosis::diagnose;
+use diagnostics::status_page::overview::ClusterOverview;
+use diagnostics::status_page::summary::render_status_screen;
 use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage};
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::arbitrator::decide_arbitrator_action;
@@ -72,6 +74,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
     let _ = (
         page.render(ColorMode::Plain),
         page.render(ColorMode::Ansi),
+        render_status_screen(&ClusterOverview::new(&page), Some(24), ColorMode::Ansi),
         serde_json::to_string(&DiagnoseJsonDocument::from_page(&page)),
     );
     let (_, _) = (plan_bootstrap(cluster, peers), expected_joiners(cluster, peers));

@@ -115,7 +115,7 @@ RSpec.describe 'the agent API', type: :cluster do
     expect(http(2, '/stop_mysql', method: 'POST', limit: 60)).to eq([200, 'stop successful'])
     expect(http(2, '/').last).to match(/\Afenced: fenced by a client of \/stop_mysql for at most \d\d s more/)
     status = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', 'status').out.gsub(/\s+/, ' ')
-    expect(status).to include('members are fenced by a client of /stop_mysql', 'galera-ctl bootstrap')
+    expect(status).to include('Members are fenced by a client of /stop_mysql', 'galera-ctl bootstrap')
     wait('the fence to expire', 60) { supervisor(2) && supervisor(2)['fence'].nil? }
     wait_healthy
   end

@@ -37,7 +37,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(JSON.parse(backup(2, 'list', '--json').out)['backups'].first).to include('name' => manifest['name'], 'verification' => include('passed' => true))
     expect(extra_store_entries(2)).to eq([])
     wait('the warning to clear') { warning_codes.grep(/Backup/).empty? }
-    expect(ctl(0, 'status').text).to include("The newest verified backup is #{manifest['name']}")
+    expect(ctl(0, 'status').text).to match(/Backups: last verified backup \d+ (s|min)/)
+    expect(ctl(0, 'diagnose', '--once').text).to include("The newest verified backup is #{manifest['name']}")
     expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_verified\{.*\} 1/)
   end
 
@@ -185,7 +186,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
 
     kill_on_output('Bootstrapping the cluster', 2, *command)
     status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo the restore') } }
-    expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data', "#{BackupHelpers::RUN} restore")
+    expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data')
+    expect(ctl(0, 'diagnose', '--once').text).to include("#{BackupHelpers::RUN} restore")
     first, second = status.out.scan(%r{^ +(galera-ctl (?:bootstrap|rejoin) .*)$}).flatten
     lab.exec(2, *first.split, limit: 120)
     wait('mysql/2 to refuse to join') { supervisor(2)&.dig('join_refusal') }
@@ -279,7 +281,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.power_off(0, 1, 2)
     [0, 1].each { |i| roll_back(i) }
     lab.power_on(0, 1, 2)
-    status = wait('status to ask for an operator decision') { ctl(2, 'status').then { |it| it.text if it.text.match?(/DivergentHistories.*galera-ctl bootstrap mysql/) } }
+    status = wait('diagnose to ask for an operator decision') { ctl(2, 'diagnose', '--once').then { |it| it.text if it.text.match?(/DivergentHistories.*galera-ctl bootstrap mysql/) } }
     lab.exec(2, *status[%r{galera-ctl bootstrap mysql/2( --accept-missing \S+)*}].split, limit: 120)
     wait_healthy_among([1, 2])
     expect_nothing_lost([1, 2])

@@ -52,10 +52,12 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
     expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
     expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
+    expect(out.lines.last).to eq("Status:   HEALTHY. 3 of 3 members synced; tolerates 1 failure.\n")
+    expect(ctl(0, 'status').text).to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\) Status: HEALTHY.* mysql/1 #{lab.address(1)} z2 primary Synced \d+ 0 0 \d+%})
     results = lab.run_errand('diagnose')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)
-    expect(document.keys).to match_array(%w[schema at observer cluster exit_code diagnosis most_advanced connectivity members])
+    expect(document.keys).to match_array(%w[schema at observer cluster exit_code overview diagnosis most_advanced connectivity members])
     expect(document.values_at('schema', 'observer', 'exit_code')).to eq([1, 'mysql/2', 0])
     expect(document['connectivity'].size).to eq(6)
   end
@@ -222,6 +224,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(on_terminal.call('', 'diagnose')).to include("\e[1;32m")
     expect(on_terminal.call('NO_COLOR=1', 'diagnose')).not_to include("\e[")
     expect(ctl(0, 'diagnose').out).not_to include("\e[")
+    expect(on_terminal.call('', 'status')).to include("\e[1;32mHEALTHY")
+    expect(on_terminal.call('NO_COLOR=1', 'status') + ctl(0, 'status').out).not_to include("\e[")
     watched = on_terminal.call('', 'diagnose --watch=1')
     expect(watched.scan("\e[H").size).to be >= 3
     expect(ctl(0, 'diagnose', '--watch=0').to_a).to match(['', a_string_including('1 to 3600 seconds'), 2])
@@ -370,7 +374,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait('both members to persist the view of two') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     total_outage
     status, text, codes = wait_diagnosis('AllDownCrashed')
-    expect([status, codes['mysql/2'], text]).to match([11, 'StaleMember', a_string_matching(%r{Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap .*behind, in transactions: mysql/2 by \d+}i)])
+    expect([status, codes['mysql/2'], text]).to match([11, 'StaleMember', a_string_matching(%r{behind, in transactions: mysql/2 by \d+.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)])
     expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     # Every member of the last view is reachable, so the missing member cannot be ahead.
     lab.power_off(2)

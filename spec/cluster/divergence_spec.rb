@@ -186,7 +186,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     wait('two primaries') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } && synced?(2) }
     expect(lab.sql(2, "INSERT INTO ledger.entries VALUES ('other side')")).to be_ok
     pids = lab.instances.map { |i| lab.mariadbd(i) }
-    expect([ctl(0, 'status').status, ctl(0, 'status').text]).to match([12, a_string_matching(%r{SplitBrain.*mysql/0, mysql/1 \| mysql/2})])
+    expect([ctl(0, 'status').status, ctl(0, 'status').text]).to match([12, a_string_matching(%r{Split brain: .*mysql/0, mysql/1 \| mysql/2.*codes/SplitBrain})])
     refused = errand
     expect(refused.values.map(&:status)).to eq([3, 3, 3]), errand_output(refused)
     expect(refused.values.map(&:out)).to all(include('SplitBrain'))

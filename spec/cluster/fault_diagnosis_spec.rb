@@ -19,21 +19,22 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   def pids = lab.instances.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
   def epoch_counts = lab.instances.map { |i| member_state(i)['epoch_history']&.size }
 
-  # Polls until one diagnosis has these cluster, member and warning codes, and the next `status` prints these messages and exits
-  # with this status.
-  def expect_diagnosis(code, status, members = {}, messages: [], warnings: [], from: 0, limit: 60)
+  # Polls until one diagnosis has these cluster, member and warning codes, the next `diagnose` prints these messages, and the
+  # next `status` prints the `screen` patterns and exits with this status.
+  def expect_diagnosis(code, status, members = {}, messages: [], screen: [], warnings: [], from: 0, limit: 60)
     report, found, result, missing = nil
     begin
       wait('the diagnosis', limit) do
         report = diagnosis(from)
         found = [report['code'], *report['members'].map { |m| m.values_at('name', 'code') }, *report['warnings'].map { |w| w['code'] }]
         next unless ([code, *members.to_a, *warnings] - found).empty?
+        details = messages.empty? ? '' : ctl(from, 'diagnose', '--once').text
         result = ctl(from, 'status')
-        missing = messages.reject { |w| result.text[w] }
+        missing = messages.reject { |w| details[w] } + screen.reject { |w| result.text[w] }
         result.status == status && missing.empty?
       end
     rescue Lab::Error
-      raise "#{limit} s without #{code} #{members} #{warnings} #{missing}; last was #{found}, #{result&.status}:\n#{ctl(from, 'diagnose').out}"
+      raise "#{limit} s without #{code} #{members} #{warnings} #{missing}; last was #{found}, #{result&.status}:\n#{ctl(from, 'diagnose').out}#{result&.out}"
     end
     report
   end
@@ -135,8 +136,9 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
-                     messages: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/, /KILL/])
-    wait('the health check to fail') { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
+                     screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/,
+                              %r{DEGRADED.*Writes are blocked on mysql/0}, /-e 'KILL #{value(0, holder)}'/])
+    wait('the health check to fail', 90) { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
     lab.exec(0, 'pkill', '-x', 'mariadb')
     rows(0, holder).flatten.each { |id| lab.sql(0, "KILL #{id}") }
@@ -319,7 +321,10 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.isolate(2)
     [0, 1].each { |i| cut_group(2, i) }
     expect_diagnosis('MinorityOnly', 12, { 'mysql/2' => 'NonPrimary' }, from: 2,
-                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Caution Do not bootstrap/])
+                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Caution Do not bootstrap/],
+                     screen: [/Status: DOWN since \d\d:\d\d:\d\d UTC. No reachable member has quorum/, %r{mysql/2 non-Primary \d+ running; rejects queries},
+                              %r{mysql/0 unreachable \? no response}, %r{Automatic recovery is waiting for mysql/0, mysql/1\. 1\. .* bosh cck},
+                              /galera-ctl bootstrap --dry-run/, %r{Runbook: docs/src/troubleshooting/codes/MinorityOnly.md}])
     expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberLost' }, warnings: %w[QuorumAtRisk],
                      messages: [/2 of 3 members/, %r{not reachable from this VM or from mysql/0, mysql/1}])
     lab.heal
@@ -354,21 +359,21 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.sql(1, 'SET SESSION wsrep_on=OFF; DROP TABLE x.t')
     expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1)')).to be_ok
     report = expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' },
-                            messages: [/lost an inconsistency vote: its data differs from the majority's, but may be the correct copy; the data is kept until an operator decides/])
+                            screen: [%r{mysql/1 \S+ z2 - Inconsistent}, /lost an inconsistency vote over table x.t and was removed.*Its data is kept until an operator decides/])
     expect(report['warnings'].map { |w| w['code'] }).not_to include('PeerLinksDown')
     wait_detail('mysql/1', /the cluster voted this member out as inconsistent/)
     lab.monit(1, 'restart', 'mariadb')
     wait_detail('mysql/1', /refuse to join/)
-    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/its data differs from the majority's, but may be the correct copy; the data is kept until an operator decides/])
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, screen: [/It may hold rows that no other member has. Its data is kept until an operator decides/])
     expect(lab.mariadbd(1)).to be_nil
     choices = ctl(1, 'rejoin')
-    expect([choices.status, choices.text]).to match([0, a_string_including('1. Abandon and quarantine', 'the vote shows the majority, not who is right')])
+    expect([choices.status, choices.text]).to match([0, a_string_including('mysql/1 was removed from the cluster because its data is inconsistent', '1. Abandon and quarantine', 'the vote shows the majority, not who is right')])
     expect(choices.out).not_to include('3. Bootstrap from this member')
 
     closed = 'add table inet sst; add chain inet sst in { type filter hook input priority 0; }; add rule inet sst in tcp dport 4444 drop'
     expect(lab.exec(1, 'nft', closed)).to be_ok
     expect(ctl(1, 'rejoin', '--abandon-data')).to be_ok
-    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstReceiving' })
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstReceiving' }, screen: [%r{mysql/1 \S+ z2 - Joiner}])
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstStuck' },
                      messages: [/has received no data for \d+ s; galera-start aborts it after 30 s and restarts mariadbd/])
     wait('the SST to be aborted') { log(1).match?(/the state transfer has received no data for 3\d s/) }
@@ -386,7 +391,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     [0, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; INSERT INTO x.t VALUES (-1, 3)') }
     lab.sql(1, 'INSERT INTO x.t VALUES (-1, 4)')
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/A statement succeeded here but failed on the others: check their error/])
-    expect(ctl(1, 'rejoin').text).to include('applied a write set that failed on the others', 'a commit that was acknowledged to a client')
+    expect(ctl(1, 'rejoin').text).to include('found in table x.t', 'applied a write set that failed on the others', 'a commit that was acknowledged to a client')
     expect(lab.mariadbd(1)).not_to be_nil
     abandoned = ctl(1, 'rejoin', '--abandon-data')
     expect([abandoned.status, abandoned.text]).to match([0, a_string_including('Stopping mariadbd first', 'Abandoned:')])
@@ -439,7 +444,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     expect(pids).to eq([nil, nil, nil])
     fence = { operation_id: '00000000-0000-4000-8000-000000000007', owner: 'a test', reason: 'inspection', lease_secs: 60 }
     expect(http(2, '/v1/fence', method: 'POST', body: fence).first).to eq(200)
-    expect_diagnosis('RecoveryInProgress', 11, { 'mysql/2' => 'Fenced' }, messages: [/members are fenced by an operation in progress/, /fenced by a test for another \d+ s: inspection/])
+    expect_diagnosis('RecoveryInProgress', 11, { 'mysql/2' => 'Fenced' }, messages: [/Members are fenced by an operation in progress/, /fenced by a test for another \d+ s: inspection/])
     expect(http(2, '/v1/unfence', method: 'POST', body: fence.slice(:operation_id)).first).to eq(200)
     expect(errand(1).values.map(&:status)).to eq([0])
     wait_healthy

@@ -65,7 +65,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       # The health check answers from the last probe.
       wait('the health check to show maintenance') { JSON.parse(http(0, '/api/v1/status', auth: false).last).values_at('healthy', 'maintenance') == [true, true] }
       expect(http(0, '/', auth: false)).to eq([200, 'synced'])
-      expect(status(2)).to start_with('instance').and include('Healthy:', 'warning Maintenance: maintenance of the whole cluster is on, by alice')
+      expect(status(2)).to start_with('Cluster:').and include('Status: HEALTHY.', 'warning Maintenance: maintenance of the whole cluster is on, by alice')
     end
 
     it 'refuses a second owner without --replace, and names the first' do
@@ -102,7 +102,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect(supervisor(2).dig('maintenance_gate', 'override_owner')).to be_nil
       # The health check reports the real state, and adds that maintenance is on.
       wait('the health check to report stopped and maintenance') { http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/] }
-      expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', 'galera-ctl maintenance start mysql/2', 'warning Maintenance:')
+      expect(status).to include('Status: DEGRADED', 'codes/Degraded.md', 'Maintenance is on, so nothing is started or recovered automatically', 'galera-ctl maintenance start mysql/2', 'warning Maintenance:')
       expect(errand('mysql/0')['mysql/0']).to have_attributes(status: 3, out: a_string_including('Refused: maintenance of the whole cluster is on'))
     end
 

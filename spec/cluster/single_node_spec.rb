@@ -9,7 +9,7 @@ RSpec.describe 'a single-member cluster', type: :cluster do
     write(0, 'alone')
     expect(http(0, '/', auth: false)).to eq([200, 'synced'])
     expect(errand.values.map(&:status)).to eq([0])
-    expect(ctl(0, 'status').out).to include('Healthy: all 1 members')
+    expect(ctl(0, 'status').out).to include('HEALTHY. 1 of 1 members synced')
   end
 
   # Covers: G4, G5

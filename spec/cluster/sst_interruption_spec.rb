@@ -268,7 +268,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.start(1, await: false)
     start_all([2])
     wait('the donor to be promoted') { wsrep_status(0, 'local_state', 'ready').values_at('local_state', 'ready') == %w[2 OFF] }
-    expect(ctl(0, 'status').out).to match(/DonorStuck: the\s+state\s+transfer\s+has\s+ended/)
+    expect(ctl(0, 'diagnose', '--once').out).to match(/DonorStuck: the\s+state\s+transfer\s+has\s+ended/)
     wait('the donor to be restarted', 20) { log(0).match?(/mariadbd.stopping .*Donor.Desynced although/) }
   end
 
@@ -317,7 +317,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     under_load(0) do
       with_program_wrapper(2, 'mariadbd', '[[ $* == *--init-file* ]] && set -- "$@" --init-file=/var/vcap/sys/run/mariadb/hangs.sql') do
         lab.start(2, await: false)
-        wait('status to report SqlHung') { ctl(0, 'status').out.include?('SqlHung') }
+        wait('diagnose to report SqlHung') { ctl(0, 'diagnose', '--once').out.include?('SqlHung') }
       end
       wait('the start to be aborted', 60) { aborts.call > before }
     end

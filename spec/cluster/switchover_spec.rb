@@ -62,6 +62,8 @@ RSpec.describe 'planned switchover', type: :cluster do
       with_open_transaction { expect(run_ctl(1, *%w[switchover mysql/2])).to match([0, /All sessions have ended. The writer is mysql.2/]) }
     end
     expect(writers).to eq(['mysql/2'])
+    wait('status to show the new writer') { ctl(0, 'status').text.match?(%r{mysql/0 \S+ z1 standby .* mysql/2 \S+ z3 writer }) }
+    expect(JSON.parse(ctl(0, 'status', '--json').out).dig('overview', 'writer')).to eq('mysql/2')
   end
 
   it 'switches while no client is connecting, and kills a transaction that exceeds --wait' do

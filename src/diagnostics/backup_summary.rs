@@ -64,6 +64,35 @@ fn restore_hint(status: &ClusterBackupStatus) -> Option<String> {
     ))
 }
 
+/// Returns the backup line of the status screen.
+pub(crate) fn render_backup_line(peers: &[PeerStatus]) -> String {
+    let all_reachable = peers.iter().all(|peer| peer.observation().is_some());
+    let status = cluster_backup_status(peers);
+    let Some((status, (_, backup))) =
+        status.as_ref().and_then(|status| Some((status, status.best_restore_candidate()?)))
+    else {
+        return match (status.is_some(), all_reachable) {
+            (_, false) => "no reachable member reports a backup",
+            (true, true) => "none taken yet",
+            (false, true) => "not configured (no member runs the backup job)",
+        }
+        .into();
+    };
+    if status.has_foreign_state_uuid(backup) {
+        return "no backup contains the cluster's current data".into();
+    }
+    let age = format_age(backup.age_secs);
+    let newest = if backup.verified {
+        format!("last verified backup {age} ago")
+    } else {
+        format!("last backup {age} ago, not verified")
+    };
+    match status.archive_age_secs() {
+        Some(seconds) => format!("{newest}; binlogs archived {} ago", format_age(seconds)),
+        None => newest,
+    }
+}
+
 /// Describes the newest verified backup and the age of the binlog archive. Adds the restore command if `code` indicates
 /// possible data loss. Returns `None` if no member runs the `backup` job.
 pub fn render_backup_summary_and_restore_hint(peers: &[PeerStatus], code: ClusterCode) -> Option<String> {

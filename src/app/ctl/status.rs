@@ -7,6 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result};
 use clap::Args;
 use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose, with_sustained_flow_control_marked};
+use diagnostics::status_page::overview::ClusterOverview;
 use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, summary};
 use host::agent_api::client::AgentClient;
 use host::config::galera_ctl_yml::ClusterClientConfig;
@@ -110,6 +111,7 @@ fn print_status(
     };
     let terminal = stdout().is_terminal();
     let rows = rustix::termios::tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_row));
+    let color = if terminal { color_mode_from_env() } else { ColorMode::Plain };
     let text = if args.json {
         match args.watch {
             // One line per poll, so that consumers can split the stream.
@@ -118,9 +120,9 @@ fn print_status(
         }
         .context("could not write JSON")?
     } else if verbosity == StatusVerbosity::Summary {
-        summary::render_status_summary(peers, diagnosis, (terminal && rows > 0).then_some(rows))
+        summary::render_status_screen(&ClusterOverview::new(&page), (terminal && rows > 0).then_some(rows), color)
     } else {
-        page.render(if terminal { color_mode_from_env() } else { ColorMode::Plain })
+        page.render(color)
     };
     let text = sanitize_for_terminal(&text);
     let shown = match args.watch {

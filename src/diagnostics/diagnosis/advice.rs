@@ -12,15 +12,17 @@ use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
 use protocol::shell_commands::{
-    ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand, errand_command,
+    ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, SQL_CLIENT_COMMAND, ShellCommand,
+    errand_command,
 };
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
+use protocol::types::observation::{Observation, WriteStall};
 
 use super::MemberDiagnosis;
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
-use super::full_disk_advice::DiskSpaceRemedy;
+use super::full_disk_advice::{DiskSpaceRemedy, remedies_for};
 use super::member_finding::MemberFinding;
 
 /// Recommended response to a diagnosis: automatic action, manual steps, last resort and the action to avoid.
@@ -55,6 +57,33 @@ impl OperatorAdvice {
         }
     }
 
+    /// Returns a short sentence on what happens without an operator, or `None` if there is nothing to add to the steps.
+    /// `awaited` lists the members that are unreachable or have no supervisor.
+    pub(crate) fn automatic_action_summary(&self, awaited: &[String]) -> Option<String> {
+        use BootstrapRefused::{NoSupervisor, NotCaughtUp, Unreachable, ViewIncomplete};
+        let text = match (&self.blocked_by, &self.automatic_action) {
+            (Some(AutomationBlocker::Maintenance), _) => return None,
+            (Some(_), _) if self.needs_operator_choice() => "the cluster does not recover automatically".into(),
+            (
+                Some(AutomationBlocker::BootstrapRefused(
+                    Unreachable(_) | NotCaughtUp(_) | NoSupervisor(_) | ViewIncomplete,
+                )),
+                _,
+            ) if !awaited.is_empty() => format!("automatic recovery is waiting for {}", format_names(awaited)),
+            (Some(reason), _) => format!("automatic recovery is blocked: {reason}"),
+            (None, AutomaticAction::Bootstrap(proof)) => {
+                format!("automatic recovery will restart the cluster from {}, without data loss", proof.member())
+            }
+            (
+                None,
+                AutomaticAction::NothingUntilJobsStart
+                | AutomaticAction::DefaultForCode(ClusterCode::NoAgentReachable | ClusterCode::Healthy),
+            ) => return None,
+            (None, action) => action.describe()?,
+        };
+        Some(format!("{}.", capitalize_sentence(&text)))
+    }
+
     /// Returns the operator's steps and their commands as a single paragraph.
     pub fn first_steps_text(&self) -> String {
         let instructions: Vec<String> =
@@ -68,7 +97,7 @@ impl OperatorAdvice {
     }
 
     /// Returns true if the members' data has diverged, so that only an operator can choose which copy to keep.
-    fn needs_operator_choice(&self) -> bool {
+    pub(crate) fn needs_operator_choice(&self) -> bool {
         self.prohibition == ProhibitedAction::DefaultForCode(ClusterCode::DivergentHistories)
     }
 
@@ -80,7 +109,7 @@ impl OperatorAdvice {
         self.last_resort_instruction().as_ref().map(OperatorInstruction::render_inline)
     }
 
-    fn first_step_instructions(&self) -> Vec<OperatorInstruction> {
+    pub(crate) fn first_step_instructions(&self) -> Vec<OperatorInstruction> {
         let awaits = |step: &OperatorStep| matches!(step, OperatorStep::WaitFor(_) | OperatorStep::StopStaleMembers(_));
         let before = std::iter::once(false).chain(self.steps.iter().map(awaits));
         let instruction = self.steps.iter().zip(before).map(|(step, after_a_wait)| {
@@ -126,6 +155,12 @@ pub enum AutomaticAction {
     NothingUntilJobsStart,
     /// Writes resume once there is disk space.
     ResumeWithDiskSpace,
+    /// A member that has left the cluster rejoins once its disk has space.
+    RejoinWithDiskSpace,
+    /// A running join completes.
+    FinishJoin,
+    /// The health check of these members fails because their writes are blocked, so the proxies fail over.
+    DivertClients(Vec<String>),
     /// A recovery is already running and continues.
     RecoveryInProgress(BootstrapWaitReason),
     /// The member named in the proof is bootstrapped, and the others join it.
@@ -156,6 +191,13 @@ impl AutomaticAction {
             AutomaticAction::Nothing => return None,
             AutomaticAction::NothingUntilJobsStart => "nothing until the jobs are started".into(),
             AutomaticAction::ResumeWithDiskSpace => "writes resume within a minute after space is freed".into(),
+            AutomaticAction::RejoinWithDiskSpace => "a stopped member tries to rejoin once its disk has space".into(),
+            AutomaticAction::FinishJoin => "the join continues, and needs no operator".into(),
+            AutomaticAction::DivertClients(names) => format!(
+                "once writes have been blocked for 30 s, the proxies close their sessions on {} and fail over. That \
+                 also releases any lock that those sessions hold",
+                format_names(names)
+            ),
             AutomaticAction::RecoveryInProgress(action @ BootstrapWaitReason::MembersBusy(_)) => {
                 format!("the members re-evaluate when this finishes: {action}")
             }
@@ -250,7 +292,14 @@ pub enum OperatorStep {
     StopStaleMembers(Vec<String>),
     /// Start the `mariadb` monit job on these members.
     StartJobs(Vec<String>),
+    /// Start these instances with BOSH. Their VMs are up, but none of their jobs is running.
+    StartInstances(Vec<String>),
     StartAllJobs,
+    /// Kill the sessions whose locks block writes on a member. The IDs are empty if the holder is not known for certain.
+    EndLockHolders {
+        member: String,
+        session_ids: Vec<u64>,
+    },
     /// Run the bootstrap errand. Holds the member that it would bootstrap, which is reachable and so can run it.
     RunBootstrapErrand(String),
     FreeDiskSpace(DiskSpaceRemedy),
@@ -268,6 +317,27 @@ pub enum OperatorStep {
 }
 
 impl OperatorStep {
+    /// Adds the members of `other` to this step if both prescribe the same remedy. Returns true if this step now covers
+    /// `other`.
+    fn absorb(&mut self, other: &OperatorStep) -> bool {
+        if *self == *other {
+            return true;
+        }
+        match (self, other) {
+            (OperatorStep::StartInstances(names), OperatorStep::StartInstances(more)) => names.extend_from_slice(more),
+            (
+                OperatorStep::FixMembers { names, code, unsupervised },
+                OperatorStep::FixMembers { names: more, code: other_code, unsupervised: other_unsupervised },
+            ) if *unsupervised == *other_unsupervised
+                && (*unsupervised || member_advice(*code) == member_advice(*other_code)) =>
+            {
+                names.extend_from_slice(more);
+            }
+            _ => return false,
+        }
+        true
+    }
+
     /// Returns the shell commands that perform this step. Empty if the step has no fixed command.
     pub fn shell_commands(&self) -> Vec<ShellCommand> {
         let anywhere = |command_line: &str| vec![ShellCommand { member: None, command_line: command_line.to_owned() }];
@@ -283,6 +353,14 @@ impl OperatorStep {
         match self {
             OperatorStep::RunBootstrapErrand(member) => anywhere(&errand_command("bootstrap", member)),
             OperatorStep::StartAllJobs => anywhere("bosh start"),
+            OperatorStep::StartInstances(names) => {
+                names.iter().flat_map(|name| anywhere(&format!("bosh start {name}"))).collect()
+            }
+            OperatorStep::EndLockHolders { member, session_ids } => {
+                let kills: Vec<String> = session_ids.iter().map(|id| format!("KILL {id}")).collect();
+                let statement = if kills.is_empty() { "SHOW PROCESSLIST".to_owned() } else { kills.join("; ") };
+                on_each(std::slice::from_ref(member), &format!("{SQL_CLIENT_COMMAND} -e '{statement}'"))
+            }
             OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
             OperatorStep::StopStaleMembers(names) => all_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
             OperatorStep::StartJobs(names) | OperatorStep::FixMembers { names, unsupervised: true, .. } => {
@@ -295,6 +373,7 @@ impl OperatorStep {
                 | MemberCode::Inconsistent => on_each(names, REJOIN_COMMAND),
                 MemberCode::TableMissing => all_on_each(names, &FORCE_SST_COMMANDS),
                 MemberCode::MemberCrashLoop => on_each(names, "monit restart mariadb"),
+                MemberCode::MemberLost => anywhere("bosh cck"),
                 _ => Vec::new(),
             },
             OperatorStep::EndMaintenance(scopes) => scopes
@@ -327,8 +406,9 @@ impl fmt::Display for OperatorStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             OperatorStep::DefaultForCode(code) => f.write_str(default_advice_text(*code).first_step),
-            OperatorStep::FixMembers { names: members, unsupervised: true, .. } => {
-                write!(f, "{}: galera-start is not running; start it on that VM", format_names(members))
+            OperatorStep::StartJobs(members) | OperatorStep::FixMembers { names: members, unsupervised: true, .. } => {
+                let vm = if members.len() == 1 { "that VM" } else { "each of those VMs" };
+                write!(f, "the supervisor is not running on {}. On {vm}, run as root", format_names(members))
             }
             OperatorStep::FixMembers { names: members, code, .. } => {
                 write!(f, "{}: {}", format_names(members), member_advice(*code))
@@ -353,7 +433,13 @@ impl fmt::Display for OperatorStep {
                 "on {} only, rename gvwstate.dat and kill mariadbd: the others can then become primary",
                 format_names(members)
             ),
-            OperatorStep::StartJobs(members) => write!(f, "start the stopped job on {}", format_names(members)),
+            OperatorStep::StartInstances(members) => write!(f, "start the stopped jobs of {}", format_names(members)),
+            OperatorStep::EndLockHolders { member, session_ids } if session_ids.is_empty() => {
+                write!(f, "on {member}, find the session that holds the lock, then end it with KILL")
+            }
+            OperatorStep::EndLockHolders { member, .. } => {
+                write!(f, "on {member}, end the session that holds the lock")
+            }
             OperatorStep::StartAllJobs => {
                 f.write_str("start the jobs, either with the BOSH CLI or with `monit start all` as root on each VM")
             }
@@ -361,7 +447,7 @@ impl fmt::Display for OperatorStep {
             OperatorStep::RunBootstrapErrand(member) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
-            OperatorStep::RemoveBlocker => f.write_str("fix what blocks automatic recovery (see Automatic above)"),
+            OperatorStep::RemoveBlocker => f.write_str("fix what blocks automatic recovery (see above)"),
             OperatorStep::FinishRestore(InterruptedRestore { member, backup, .. }) => write!(
                 f,
                 "the restore of backup {backup} on {member} did not finish. If it is no longer running, run the same \
@@ -453,35 +539,54 @@ pub(super) fn start_jobs_advice() -> OperatorAdvice {
 }
 
 /// Returns the operator steps for unhealthy members. Members that need the same remedy share one step.
-pub(super) fn steps_for_unhealthy_members<'a>(members: impl Iterator<Item = &'a MemberDiagnosis>) -> Vec<OperatorStep> {
+pub(super) fn steps_for_members<'a>(
+    snapshot: &ClusterSnapshot,
+    members: impl Iterator<Item = &'a MemberDiagnosis>,
+) -> Vec<OperatorStep> {
     let mut steps: Vec<OperatorStep> = Vec::new();
     for member in members {
-        // This member waits for a bootstrap to be recorded, which only the bootstrapped member's supervisor can do.
-        if let MemberFinding::JoinRefused(JoinRefused::BootstrapUnrecorded(bootstrapper)) = &member.finding {
-            let start = OperatorStep::StartJobs(vec![bootstrapper.clone()]);
-            if !steps.contains(&start) {
-                steps.push(start);
+        let observation = snapshot.observations.iter().copied().find(|o| o.member.name == member.name);
+        for step in steps_for_member(member, observation) {
+            if !steps.iter_mut().any(|earlier| earlier.absorb(&step)) {
+                steps.push(step);
             }
-            continue;
-        }
-        let existing = steps.iter_mut().find_map(|step| match step {
-            OperatorStep::FixMembers { names, code, unsupervised }
-                if (*code, *unsupervised) == (member.code, member.finding.is_unsupervised()) =>
-            {
-                Some(names)
-            }
-            _ => None,
-        });
-        match existing {
-            Some(names) => names.push(member.name.clone()),
-            None => steps.push(OperatorStep::FixMembers {
-                names: vec![member.name.clone()],
-                code: member.code,
-                unsupervised: member.finding.is_unsupervised(),
-            }),
         }
     }
+    // `bosh start` fails while a VM of the deployment is gone.
+    steps.sort_by_key(|step| matches!(step, OperatorStep::StartInstances(_)));
     steps
+}
+
+fn steps_for_member(member: &MemberDiagnosis, observation: Option<&Observation>) -> Vec<OperatorStep> {
+    let names = vec![member.name.clone()];
+    // Waiting does not help a stopped member whose supervisor is not running.
+    let waits_for_supervisor = member_advice(member.code) == WAIT_ADVICE
+        && observation.is_some_and(|o| o.process.is_none() && o.supervisor.status().is_none());
+    let unsupervised = member.finding.is_unsupervised() || waits_for_supervisor;
+    if let Some(full) = observation.filter(|o| o.host.is_disk_full()) {
+        return remedies_for(&[full]).into_iter().map(OperatorStep::FreeDiskSpace).collect();
+    }
+    vec![match &member.finding {
+        // This member waits for a bootstrap to be recorded, which only the bootstrapped member's supervisor can do.
+        MemberFinding::JoinRefused(JoinRefused::BootstrapUnrecorded(bootstrapper)) => {
+            OperatorStep::StartJobs(vec![bootstrapper.clone()])
+        }
+        MemberFinding::AgentUnreachableJobsStopped => OperatorStep::StartInstances(names),
+        MemberFinding::AgentUnreachableNoPeerToAsk => {
+            OperatorStep::FixMembers { names, code: MemberCode::MemberLost, unsupervised }
+        }
+        MemberFinding::WritesStalled(stall) if stall.running_statement.is_none() => {
+            OperatorStep::EndLockHolders { member: member.name.clone(), session_ids: confirmed_lock_holder_ids(stall) }
+        }
+        _ => OperatorStep::FixMembers { names, code: member.code, unsupervised },
+    }]
+}
+
+/// Returns the session IDs with which the descriptions of confirmed lock holders start. A guess is never offered to
+/// `KILL`.
+fn confirmed_lock_holder_ids(stall: &WriteStall) -> Vec<u64> {
+    let confirmed = stall.lock_holders.iter().filter(|_| stall.lock_holders_confirmed);
+    confirmed.filter_map(|holder| holder.split(' ').next()?.parse().ok()).collect()
 }
 
 /// Puts [`OperatorStep::FixAgentSettings`] first for the members whose agents return invalid responses. Their VMs and
@@ -503,9 +608,7 @@ pub(super) fn adjust_advice_for_invalid_responses(
             names.retain(|name| !invalid.contains(name));
             !names.is_empty()
         }
-        OperatorStep::DefaultForCode(ClusterCode::NoPrimaryReachable | ClusterCode::AgentsUnreachable) => {
-            has_other_unreachable
-        }
+        OperatorStep::DefaultForCode(ClusterCode::AgentsUnreachable) => has_other_unreachable,
         _ => true,
     });
     // During a split brain, redirecting the clients is more urgent.
@@ -687,22 +790,19 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
     }
 }
 
+const WAIT_ADVICE: &str = "wait, then check again";
 const CHECK_LOGS_ADVICE: &str = "check galera-start.log and mariadb.err.log on every member";
 
 /// Returns the remedy for a member diagnosis code, assuming that the cluster has a primary component.
 fn member_advice(code: MemberCode) -> &'static str {
     match code {
         MemberCode::MemberOk => "nothing",
-        MemberCode::AgentUnreachable => {
-            "`bosh start` it if it was stopped; otherwise check its jobs with `monit summary` on its VM"
-        }
+        MemberCode::AgentUnreachable => "check its agent with `monit summary` on its VM, and the network to the agent",
         MemberCode::ObserverPartitioned => "check the network of this VM",
-        MemberCode::MemberLost => "bring its VM back (`bosh cck`), or repair the network to it",
+        MemberCode::MemberLost => "check the network. If the VM is gone, recreate it",
         MemberCode::IdentityMismatch => "check DNS and the member addresses",
         MemberCode::DiskFull => "free or enlarge its disk",
-        MemberCode::WritesStalled => {
-            "end the session that holds the lock (SHOW PROCESSLIST, KILL); a running statement finishes on its own"
-        }
+        MemberCode::WritesStalled => "wait for the running statement to finish",
         MemberCode::TableMissing => {
             "replace its data by SST from a member that has the table. Run these as root on its VM; after the first \
              command, wait until mariadbd has exited"
@@ -713,10 +813,10 @@ fn member_advice(code: MemberCode) -> &'static str {
              replaces the data by SST. Otherwise fix the cause, then restart it on its VM"
         }
         MemberCode::AheadOfCluster | MemberCode::StateUuidMismatch => {
-            "decide what to do with its data; this command on its VM lists the options"
+            "decide what to do with its data. To list the options, run on its VM"
         }
         MemberCode::UnknownPosition | MemberCode::Inconsistent => {
-            "copy its data directory, then decide what to do with the data; this command on its VM lists the options"
+            "copy its data directory, then decide what to do with the data. To list the options, run on its VM"
         }
         MemberCode::Starting
         | MemberCode::Joining
@@ -726,7 +826,7 @@ fn member_advice(code: MemberCode) -> &'static str {
         | MemberCode::Fenced
         | MemberCode::NoData
         | MemberCode::StaleMember
-        | MemberCode::GvwstateUnreadable => "wait",
+        | MemberCode::GvwstateUnreadable => WAIT_ADVICE,
         MemberCode::StuckAtStartup | MemberCode::MinorityPartitioned | MemberCode::NonPrimary => {
             "check the network to this member, port 4567"
         }

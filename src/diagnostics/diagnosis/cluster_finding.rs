@@ -50,6 +50,8 @@ pub enum ClusterFinding {
         /// True if Galera still counts a member whose `mariadbd` has already exited.
         counts_stopped_member: bool,
         unhealthy: Vec<String>,
+        /// Members that are not Synced only because they are donating a state transfer or a backup.
+        donors: Vec<String>,
     },
     /// No member has ever had data. Holds the designated bootstrap member, if there is one.
     FirstDeploy(Option<String>),
@@ -276,12 +278,16 @@ impl fmt::Display for ClusterFinding {
                 "{} is the last member of the primary component: if it stops, the database is down",
                 format_names(members)
             ),
-            ClusterFinding::Degraded { primary_size, member_count, counts_stopped_member, unhealthy } => write!(
-                f,
-                "the primary component has {primary_size} of {member_count} members{}; unhealthy: {}",
-                if *counts_stopped_member { " by Galera's count, which lags some seconds behind" } else { "" },
-                format_names(unhealthy)
-            ),
+            ClusterFinding::Degraded { primary_size, member_count, counts_stopped_member, unhealthy, donors } => {
+                write!(
+                    f,
+                    "the primary component has {primary_size} of {member_count} members{}",
+                    if *counts_stopped_member { " by Galera's count, which lags some seconds behind" } else { "" }
+                )?;
+                let mut groups =
+                    [("unhealthy", unhealthy), ("donor", donors)].into_iter().filter(|(_, names)| !names.is_empty());
+                groups.try_for_each(|(label, names)| write!(f, "; {label}: {}", format_names(names)))
+            }
             ClusterFinding::FirstDeploy(Some(by)) => {
                 write!(f, "no member has ever had data; {by} bootstraps the cluster")
             }
@@ -291,8 +297,9 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::MinorityOnly { non_primary, missing_count, last_view_size } => write!(
                 f,
                 "{} is running without quorum; {missing_count} of the {last_view_size} members of the last primary \
-                 view are not reachable and may have quorum without it",
-                format_names(non_primary)
+                 view are not reachable{}",
+                format_names(non_primary),
+                if 2 * missing_count > *last_view_size { ", and may still have quorum" } else { "" }
             ),
             ClusterFinding::NoPrimaryReachable { reachable_count, member_count, unreachable, connected_to_all } => {
                 write!(

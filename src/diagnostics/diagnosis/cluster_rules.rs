@@ -15,6 +15,7 @@ use super::cluster_snapshot::{
 use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use super::evidence::{ClusterEvidence, MemberConfigMismatch};
 use super::full_disk_advice::full_disk_advice;
+use super::member_finding::MemberFinding;
 use super::{MemberDiagnosis, no_primary_rules};
 
 /// Result of a cluster diagnosis rule that matched.
@@ -255,7 +256,7 @@ fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch
         }
         matched.with_advice(OperatorAdvice {
             automatic_action: AutomaticAction::RestartDonors(stuck),
-            steps: advice::steps_for_unhealthy_members(snapshot.unhealthy_members()),
+            steps: advice::steps_for_members(snapshot, snapshot.unhealthy_members()),
             ..advice::default_advice(ClusterCode::PrimaryNoUsableMember)
         })
     })
@@ -292,8 +293,22 @@ fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
     let matched = ClusterRuleMatch::new(ClusterFinding::PrimaryWritesStalled(cause), unhealthy_evidence(snapshot));
     let (out_of_space, with_space): (Vec<&Observation>, Vec<&Observation>) =
         snapshot.observations.iter().copied().filter(|o| is_in_primary(o)).partition(|o| o.host.is_disk_full());
-    let advice = (!out_of_space.is_empty()).then(|| full_disk_advice(&out_of_space, with_space.len()));
+    let advice = (!out_of_space.is_empty())
+        .then(|| full_disk_advice(&out_of_space, with_space.len()))
+        .or_else(|| advice_for_blocking_locks(snapshot));
     Some(ClusterRuleMatch { advice, confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
+}
+
+/// Puts the steps that end blocking locks before the standard advice for stalled writes. `None` if no lock is known.
+fn advice_for_blocking_locks(snapshot: &ClusterSnapshot) -> Option<OperatorAdvice> {
+    let is_locked = |member: &&MemberDiagnosis| matches!(&member.finding, MemberFinding::WritesStalled(stall) if !stall.lock_holders.is_empty());
+    let mut steps = advice::steps_for_members(snapshot, snapshot.unhealthy_members().filter(is_locked));
+    if steps.is_empty() {
+        return None;
+    }
+    let defaults = advice::default_advice(ClusterCode::PrimaryWritesStalled);
+    steps.extend(defaults.steps);
+    Some(OperatorAdvice { steps, automatic_action: AutomaticAction::Nothing, ..defaults })
 }
 
 /// Matches if the primary component is complete and healthy, and only some agents are unreachable.
@@ -320,35 +335,54 @@ fn check_degraded_to_one(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch>
     Some(matched.with_advice(advice_for_unhealthy_members(snapshot, ClusterCode::DegradedToOne)))
 }
 
-/// Builds the advice for a degraded cluster: which members rejoin automatically, and the remedy for each.
+/// Builds the advice for a degraded cluster: what happens automatically, and the remedy for each member.
 fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -> OperatorAdvice {
     let defaults = advice::default_advice(code);
-    let (stay, join): (Vec<_>, Vec<_>) = snapshot.unhealthy_members().partition(|m| advice::needs_operator(m.code));
+    match advice::steps_for_members(snapshot, snapshot.unhealthy_members()) {
+        steps if steps.is_empty() => defaults,
+        steps => OperatorAdvice { automatic_action: automatic_action_while_degraded(snapshot), steps, ..defaults },
+    }
+}
+
+fn automatic_action_while_degraded(snapshot: &ClusterSnapshot) -> AutomaticAction {
+    let is_primary = |name: &str| snapshot.primary_members().any(|(o, _)| o.member.name == name);
+    let has_only = |codes: &[MemberCode]| snapshot.unhealthy_members().all(|m| codes.contains(&m.code));
+    let with_code = |code| snapshot.member_names_with_code(|other| other == code);
+    if has_only(&[MemberCode::Donor]) {
+        return AutomaticAction::DefaultForCode(ClusterCode::PrimaryNoUsableMember);
+    }
+    if has_only(&[MemberCode::Donor, MemberCode::SstReceiving, MemberCode::Joining]) {
+        return AutomaticAction::FinishJoin;
+    }
+    if has_only(&[MemberCode::WritesStalled]) {
+        return AutomaticAction::DivertClients(with_code(MemberCode::WritesStalled));
+    }
+    let outside: Vec<&MemberDiagnosis> = snapshot.unhealthy_members().filter(|m| !is_primary(&m.name)).collect();
+    if outside.is_empty() {
+        return AutomaticAction::Nothing;
+    }
+    if outside.iter().all(|m| m.code == MemberCode::DiskFull) {
+        return AutomaticAction::RejoinWithDiskSpace;
+    }
+    let (stay, join): (Vec<_>, Vec<_>) = outside.into_iter().partition(|m| advice::needs_operator(m.code));
     let names = |diagnoses: Vec<&MemberDiagnosis>| diagnoses.into_iter().map(|m| m.name.clone()).collect();
     // After a forced bootstrap, an unreachable member may have excluded commits and so may be unable to rejoin.
     let epoch =
         snapshot.primary_component().and_then(|primary| primary.epochs.latest()).filter(|i| !i.excluded.is_empty());
     let excluded =
         epoch.filter(|_| !snapshot.unreachable.is_empty()).map(|i| (i.bootstrapped_member.clone(), i.excluded.clone()));
-    let automatic_action = AutomaticAction::Rejoin { needing_operator: names(stay), joining: names(join), excluded };
-    match advice::steps_for_unhealthy_members(snapshot.unhealthy_members()) {
-        steps if steps.is_empty() => defaults,
-        // Donors serving a backup are still in the cluster, so no member has to rejoin.
-        steps if snapshot.unhealthy_members().all(|m| m.code == MemberCode::Donor) => OperatorAdvice {
-            automatic_action: AutomaticAction::DefaultForCode(ClusterCode::PrimaryNoUsableMember),
-            steps,
-            ..defaults
-        },
-        steps => OperatorAdvice { automatic_action, steps, ..defaults },
-    }
+    AutomaticAction::Rejoin { needing_operator: names(stay), joining: names(join), excluded }
 }
 
 fn check_degraded(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
+    let (donors, unhealthy): (Vec<_>, Vec<_>) =
+        snapshot.unhealthy_members().partition(|m| m.finding == MemberFinding::Donor);
     let finding = ClusterFinding::Degraded {
         primary_size: snapshot.primary_component()?.data_member_count,
         member_count: snapshot.expected_member_count(),
         counts_stopped_member: snapshot.primary_counts_stopped_member(),
-        unhealthy: snapshot.unhealthy_members().map(|m| m.name.clone()).collect(),
+        unhealthy: unhealthy.into_iter().map(|m| m.name.clone()).collect(),
+        donors: donors.into_iter().map(|m| m.name.clone()).collect(),
     };
     let evidence = unhealthy_evidence(snapshot)
         .into_iter()

@@ -19,6 +19,7 @@ pub enum DiskSpaceRemedy {
     PurgeBinlogs(Vec<String>),
     DeleteQuarantinedData(Vec<String>),
     RemoveBackups(Vec<String>),
+    DeleteOtherFiles(Vec<String>),
     AwaitGcachePageRemoval(Vec<String>),
     EnlargeDisks,
     StopMember(String),
@@ -32,6 +33,7 @@ impl DiskSpaceRemedy {
             }
             DiskSpaceRemedy::DeleteQuarantinedData(members) => (members, DELETE_QUARANTINED_COMMAND.to_owned()),
             DiskSpaceRemedy::RemoveBackups(members) => (members, format!("{BACKUP_COMMAND} list")),
+            DiskSpaceRemedy::DeleteOtherFiles(members) => (members, "du -sh /var/vcap/store/*".to_owned()),
             DiskSpaceRemedy::AwaitGcachePageRemoval(_)
             | DiskSpaceRemedy::EnlargeDisks
             | DiskSpaceRemedy::StopMember(_) => {
@@ -61,6 +63,9 @@ impl fmt::Display for DiskSpaceRemedy {
             DiskSpaceRemedy::RemoveBackups(members) => {
                 write!(f, "remove old backups on {}: list them, then run `remove NAME`", format_names(members))
             }
+            DiskSpaceRemedy::DeleteOtherFiles(members) => {
+                write!(f, "on {}, find and remove large files that do not belong to MariaDB", format_names(members))
+            }
             DiskSpaceRemedy::AwaitGcachePageRemoval(members) => write!(
                 f,
                 "on {}, Galera deletes its gcache pages once the large transaction or state transfer has ended",
@@ -75,29 +80,39 @@ impl fmt::Display for DiskSpaceRemedy {
     }
 }
 
-/// Builds the advice for the `full` members of a primary component, in which `members_with_space` others remain.
-pub(super) fn full_disk_advice(full: &[&Observation], members_with_space: usize) -> OperatorAdvice {
+/// Returns the ways to get space on the disks of the `full` members.
+pub(super) fn remedies_for(full: &[&Observation]) -> Vec<DiskSpaceRemedy> {
     /// Smaller amounts are not worth an operator's time.
     const MIN_BYTES: u64 = 1 << 20;
-    let members_using = |bytes: fn(DiskUsage) -> u64| {
-        let users = full.iter().filter(|o| o.host.disk_usage.is_some_and(|usage| bytes(usage) >= MIN_BYTES));
+    let members_where = |applies: fn(&Observation, DiskUsage) -> bool| {
+        let users = full.iter().filter(|o| o.host.disk_usage.is_some_and(|usage| applies(o, usage)));
         Some(users.map(|o| o.member.name.clone()).collect::<Vec<String>>()).filter(|names| !names.is_empty())
     };
     let remedies = [
-        members_using(|usage| usage.binlog_bytes).map(DiskSpaceRemedy::PurgeBinlogs),
-        members_using(|usage| usage.quarantined_bytes).map(DiskSpaceRemedy::DeleteQuarantinedData),
-        members_using(|usage| usage.backup_bytes).map(DiskSpaceRemedy::RemoveBackups),
-        members_using(|usage| usage.gcache_page_bytes).map(DiskSpaceRemedy::AwaitGcachePageRemoval),
+        // Only a running server can purge its binary logs or delete its gcache pages.
+        members_where(|o, usage| o.process.is_some() && usage.binlog_bytes >= MIN_BYTES)
+            .map(DiskSpaceRemedy::PurgeBinlogs),
+        members_where(|_, usage| usage.quarantined_bytes >= MIN_BYTES).map(DiskSpaceRemedy::DeleteQuarantinedData),
+        members_where(|_, usage| usage.backup_bytes >= MIN_BYTES).map(DiskSpaceRemedy::RemoveBackups),
+        // A little of the other space is the file system's own overhead.
+        members_where(|_, usage| usage.other_bytes >= MIN_BYTES.max(usage.data_bytes / 10))
+            .map(DiskSpaceRemedy::DeleteOtherFiles),
+        members_where(|o, usage| o.process.is_some() && usage.gcache_page_bytes >= MIN_BYTES)
+            .map(DiskSpaceRemedy::AwaitGcachePageRemoval),
     ];
+    remedies.into_iter().flatten().chain([DiskSpaceRemedy::EnlargeDisks]).collect()
+}
+
+/// Builds the advice for the `full` members of a primary component, in which `members_with_space` others remain.
+pub(super) fn full_disk_advice(full: &[&Observation], members_with_space: usize) -> OperatorAdvice {
     let stop = match full {
         [only] if members_with_space >= 2 => Some(DiskSpaceRemedy::StopMember(only.member.name.clone())),
         _ => None,
     };
-    let remedies = remedies.into_iter().flatten().chain([DiskSpaceRemedy::EnlargeDisks]).chain(stop);
     OperatorAdvice {
         automatic_action: AutomaticAction::ResumeWithDiskSpace,
         blocked_by: None,
-        steps: remedies.map(OperatorStep::FreeDiskSpace).collect(),
+        steps: remedies_for(full).into_iter().chain(stop).map(OperatorStep::FreeDiskSpace).collect(),
         last_resort: None,
         prohibition: ProhibitedAction::DeleteDataFiles,
     }

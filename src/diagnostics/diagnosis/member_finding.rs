@@ -44,6 +44,8 @@ pub enum MemberFinding {
         succeeded_alone: bool,
         /// True if the supervisor is not running and must be started before the operator can resolve this.
         unsupervised: bool,
+        /// The table in which the difference was found, if the error log names it.
+        table: Option<String>,
     },
     WsrepDisabled,
     NonPrimary,
@@ -351,8 +353,8 @@ impl fmt::Display for MemberFinding {
             }
             MemberFinding::DiskFull(fault) => fault.fmt(f),
             MemberFinding::Leaving => f.write_str("mariadbd is being stopped"),
-            MemberFinding::Inconsistent { succeeded_alone, unsupervised } => {
-                write_inconsistent_message(f, *succeeded_alone, *unsupervised)
+            MemberFinding::Inconsistent { succeeded_alone, unsupervised, table } => {
+                write_inconsistent_message(f, *succeeded_alone, *unsupervised, table.as_deref())
             }
             MemberFinding::WsrepDisabled => {
                 f.write_str("mariadbd is running without Galera: writes to it are not replicated")
@@ -520,10 +522,17 @@ fn format_queue_suffix(queue: u64) -> String {
     if queue == 0 { String::new() } else { format!("; {queue} transactions are in its receive queue") }
 }
 
-fn write_inconsistent_message(f: &mut fmt::Formatter<'_>, succeeded_alone: bool, unsupervised: bool) -> fmt::Result {
-    f.write_str(
-        "lost an inconsistency vote: its data differs from the majority's, but may be the correct copy; the data is \
-         kept until an operator decides",
+fn write_inconsistent_message(
+    f: &mut fmt::Formatter<'_>,
+    succeeded_alone: bool,
+    unsupervised: bool,
+    table: Option<&str>,
+) -> fmt::Result {
+    write!(
+        f,
+        "lost an inconsistency vote{} and was removed from the cluster. It may hold rows that no other member has. Its \
+         data is kept until an operator decides",
+        table.map_or(String::new(), |table| format!(" over table {table}"))
     )?;
     // Galera's vote follows the majority, even if the majority's result was the failure.
     if succeeded_alone {

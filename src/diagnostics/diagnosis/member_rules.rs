@@ -105,6 +105,7 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
         ServerState::Inconsistent => MemberFinding::Inconsistent {
             succeeded_alone: observation.has_write_that_failed_on_peers(),
             unsupervised: supervisor.is_none(),
+            table: observation.inconsistent_table(snapshot.peers),
         },
         ServerState::WsrepDisabled => MemberFinding::WsrepDisabled,
         ServerState::Primary => observation.wsrep.as_ref().map_or_else(
@@ -260,7 +261,7 @@ fn classify_primary(snapshot: &ClusterSnapshot, observation: &Observation, wsrep
 
 /// Checks a Synced member for problems that its Galera state does not show.
 fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
-    if let Some(stall) = &observation.write_stall {
+    if let Some(stall) = observation.write_stall.as_ref().or(observation.lock_wait.as_ref()) {
         MemberFinding::WritesStalled(stall.clone())
     } else if observation.sql == SqlProbe::TooManyConnections {
         MemberFinding::TooManyConnections { is_serving: true }
@@ -339,6 +340,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
         return MemberFinding::Inconsistent {
             succeeded_alone: observation.has_write_that_failed_on_peers(),
             unsupervised: false,
+            table: observation.inconsistent_table(snapshot.peers),
         };
     }
     let refusal = snapshot

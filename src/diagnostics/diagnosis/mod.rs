@@ -94,7 +94,7 @@ impl Diagnosis {
         wrap_indented("", &format!("{}: {}{confidence}.", self.code, self.finding))
     }
 
-    pub(crate) fn render_headline_and_advice(&self) -> String {
+    fn render_headline_and_advice(&self) -> String {
         let mut lines = vec![self.render_headline()];
         if self.code != ClusterCode::Healthy {
             lines.extend(self.advice.render_lines());
@@ -103,7 +103,7 @@ impl Diagnosis {
     }
 
     /// Returns one wrapped entry per group of unhealthy members with the same message, then one per warning.
-    pub(crate) fn member_and_warning_lines(&self) -> Vec<String> {
+    fn member_and_warning_lines(&self) -> Vec<String> {
         // While the cluster is down, each supervisor's status would only repeat the cluster diagnosis.
         let down = matches!(self.class, HealthClass::DownRecoverable | HealthClass::DownNeedsOperator);
         let describe = |member: &MemberDiagnosis| {

@@ -76,9 +76,22 @@ fn refusal_advice(snapshot: &ClusterSnapshot, defaults: OperatorAdvice, refusal:
     OperatorAdvice { last_resort, blocked_by: Some(AutomationBlocker::BootstrapRefused(refusal)), ..defaults }
 }
 
+/// Returns the steps that make every member take part in a recovery: start the supervisors that are not running, then
+/// restore the unreachable members.
+fn steps_to_bring_members_back(snapshot: &ClusterSnapshot) -> Vec<OperatorStep> {
+    let unsupervised = snapshot.member_names_where(|o| o.supervisor.status().is_none());
+    let start = (!unsupervised.is_empty()).then_some(OperatorStep::StartJobs(unsupervised));
+    let names = snapshot.unreachable_names();
+    let unreachable = snapshot.member_diagnoses.iter().filter(|m| names.contains(&m.name));
+    start.into_iter().chain(advice::steps_for_members(snapshot, unreachable)).collect()
+}
+
 /// Combines the standard advice for the matched code with the outcome of the bootstrap plan.
 fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: ClusterRuleMatch) -> ClusterRuleMatch {
-    let defaults = advice::default_advice(matched.finding.code());
+    let mut defaults = advice::default_advice(matched.finding.code());
+    if !snapshot.unreachable.is_empty() {
+        defaults.steps = steps_to_bring_members_back(snapshot);
+    }
     matched.with_advice(match plan_bootstrap(snapshot.cluster, snapshot.peers) {
         BootstrapPlan::Wait(progress) => {
             OperatorAdvice { automatic_action: AutomaticAction::RecoveryInProgress(progress), ..defaults }

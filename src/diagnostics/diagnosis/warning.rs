@@ -4,7 +4,7 @@ use std::fmt;
 
 use protocol::backup::member_status::{BackupTaskFailure, BinlogArchiveState};
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
-use protocol::shell_commands::errand_command;
+use protocol::shell_commands::{REJOIN_COMMAND, errand_command};
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
@@ -86,6 +86,11 @@ pub enum ClusterWarning {
         abandoned: Vec<String>,
         /// Paths of data directories that were quarantined automatically, because the cluster might lack their commits.
         quarantined: Vec<String>,
+    },
+    /// The listed members quarantined their data because the named backup was restored.
+    DataQuarantinedByRestore {
+        backup: String,
+        members: Vec<String>,
     },
     SstNotSynced(Vec<String>),
     EpochHistoryMismatch(String, String),
@@ -180,7 +185,9 @@ impl ClusterWarning {
             ClusterWarning::DdlErrorIgnored(..) => WarningCode::DdlErrorIgnored,
             ClusterWarning::SchemaMismatch(_) => WarningCode::SchemaMismatch,
             ClusterWarning::PositionRegressed(..) => WarningCode::PositionRegressed,
-            ClusterWarning::DataQuarantined { .. } => WarningCode::DataQuarantined,
+            ClusterWarning::DataQuarantined { .. } | ClusterWarning::DataQuarantinedByRestore { .. } => {
+                WarningCode::DataQuarantined
+            }
             ClusterWarning::SstNotSynced(_) => WarningCode::SstNotSynced,
             ClusterWarning::EpochHistoryMismatch(..) => WarningCode::EpochHistoryMismatch,
             ClusterWarning::BackupOfUnknownData(_) | ClusterWarning::BackupOfUnknownDataAhead(_) => {
@@ -353,6 +360,13 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::DataQuarantined { member, abandoned, quarantined } => {
                 write_quarantine_warning(f, member, abandoned, quarantined)
             }
+            ClusterWarning::DataQuarantinedByRestore { backup, members } => write!(
+                f,
+                "the restore of backup {backup} quarantined the previous data of {}. That data has the transactions \
+                 that the restore discarded. `{REJOIN_COMMAND}` on each VM shows its directory and how to read it. \
+                 Delete it once it is no longer needed",
+                format_names(members)
+            ),
             ClusterWarning::SstNotSynced(members) => write!(
                 f,
                 "{} is serving data from an SST whose fsync failed, so its files may be corrupt. Check the disk, then \

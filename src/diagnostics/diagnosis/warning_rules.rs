@@ -7,6 +7,7 @@ use galera::log_markers::LogMarkerKind;
 use galera::position::ComparablePositions;
 use galera::timestamp::Timestamp;
 use protocol::backup::cluster_status::ClusterBackupStatus;
+use protocol::format::group_by_key;
 use protocol::rules::schema_comparison;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::datadir::{ABANDONED_PREFIX, FileState, QUARANTINE_PREFIX};
@@ -144,23 +145,54 @@ fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let regression =
         snapshot.observations.iter().filter_map(|o| Some((o, o.supervisor.status()?.position_regression?)));
     warnings.extend(regression.map(|(o, regression)| ClusterWarning::PositionRegressed(name(o), regression)));
-    for member in snapshot.observations.iter().filter(|o| !o.quarantined_dirs.is_empty()) {
-        let paths_with_suffix = |suffix: &str| {
-            let has_suffix = |path: &&String| path.contains(&format!(".{suffix}"));
-            member.quarantined_dirs.iter().filter(has_suffix).cloned().collect()
-        };
-        warnings.push(ClusterWarning::DataQuarantined {
-            member: name(member),
-            abandoned: paths_with_suffix(ABANDONED_PREFIX),
-            quarantined: paths_with_suffix(QUARANTINE_PREFIX),
-        });
-    }
+    warnings.extend(quarantine_warnings(snapshot));
     // An fsync that is still running in the current boot is not a fault.
     let unsynced = snapshot.member_names_where(|o| {
         o.process.is_some() && o.member_state.sst_data_may_be_torn(o.member.boot_id.parse().ok())
     });
     warnings.extend((!unsynced.is_empty()).then_some(ClusterWarning::SstNotSynced(unsynced)));
     warnings
+}
+
+/// Returns one warning for all members whose data a restore has quarantined, and one for each other member that has
+/// quarantined data.
+fn quarantine_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let quarantining = snapshot.observations.iter().copied().filter(|o| !o.quarantined_dirs.is_empty());
+    let mut warnings = Vec::new();
+    for (members, backup) in group_by_key(quarantining, restore_that_quarantined_data) {
+        if let Some(backup) = backup {
+            let members = members.iter().map(|o| o.member.name.clone()).collect();
+            warnings.push(ClusterWarning::DataQuarantinedByRestore { backup, members });
+            continue;
+        }
+        warnings.extend(members.into_iter().map(|member| {
+            let paths_with_suffix = |suffix: &str| {
+                let has_suffix = |path: &&String| path.contains(&format!(".{suffix}"));
+                member.quarantined_dirs.iter().filter(has_suffix).cloned().collect()
+            };
+            ClusterWarning::DataQuarantined {
+                member: member.member.name.clone(),
+                abandoned: paths_with_suffix(ABANDONED_PREFIX),
+                quarantined: paths_with_suffix(QUARANTINE_PREFIX),
+            }
+        }));
+    }
+    warnings
+}
+
+/// Returns the name of the last restored backup if the member's only quarantined directory dates from that restore.
+fn restore_that_quarantined_data(observation: &Observation) -> Option<String> {
+    /// A member quarantines its data when it joins the restored cluster, which is normally within minutes.
+    const MAX_DELAY_MILLIS: u64 = 3_600_000;
+    let [path] = observation.quarantined_dirs.as_slice() else { return None };
+    let restore = observation.member_state.epoch_history.last_backup_restore()?;
+    // The name ends with a time such as `2026-12-26T18-43-11-123Z`.
+    let (_, suffix) = path.rsplit_once(ABANDONED_PREFIX).or_else(|| path.rsplit_once(QUARANTINE_PREFIX))?;
+    let (date, time) = suffix.split_once('T')?;
+    let quarantined_at = Timestamp::parse(&format!("{date}T{}", time.replacen('-', ":", 2).replace('-', ".")))?;
+    let restored_at = Timestamp::parse(&restore.created_at)?;
+    let is_from_restore = quarantined_at >= restored_at && quarantined_at.millis_since(restored_at) <= MAX_DELAY_MILLIS;
+    restore.restored_backup.clone().filter(|_| is_from_restore)
 }
 
 /// Returns true if this member may have applied the DDL that another member logged as failed in `line`: it was running

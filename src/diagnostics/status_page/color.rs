@@ -1,6 +1,6 @@
 //! ANSI colors for terminal output.
 
-use crate::diagnosis::HealthClass;
+use super::overview::Verdict;
 
 /// Whether output uses ANSI colors. Callers choose `Ansi` on a terminal unless `NO_COLOR` is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,12 +14,12 @@ impl ColorMode {
         self.apply_sgr("1", text)
     }
 
-    /// Colors `text` green, yellow or red according to the health class.
-    pub(super) fn style_by_health(self, class: HealthClass, text: &str) -> String {
-        match class {
-            HealthClass::Healthy => self.apply_sgr("1;32", text),
-            HealthClass::Degraded | HealthClass::Unreachable => self.apply_sgr("1;33", text),
-            HealthClass::DownRecoverable | HealthClass::DownNeedsOperator => self.apply_sgr("1;31", text),
+    /// Colors `text` green, yellow or red according to the verdict.
+    pub(super) fn style_by_verdict(self, verdict: Verdict, text: &str) -> String {
+        match verdict {
+            Verdict::Healthy => self.apply_sgr("1;32", text),
+            Verdict::Degraded | Verdict::Unknown => self.apply_sgr("1;33", text),
+            Verdict::Down => self.apply_sgr("1;31", text),
         }
     }
 

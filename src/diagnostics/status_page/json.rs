@@ -6,12 +6,13 @@ use serde::Serialize;
 use super::StatusPage;
 use super::connectivity::{self, PeerLinkProbeResult};
 use super::most_advanced::{self, MostAdvancedPosition};
+use super::overview::ClusterOverview;
 use crate::diagnosis::Diagnosis;
 
 /// Version of the JSON format. Increment it if a key is removed or changes its meaning.
 const SCHEMA_VERSION: u32 = 1;
 
-/// The JSON document printed by `galera-ctl diagnose --json`.
+/// The JSON document printed by `galera-ctl status --json` and `galera-ctl diagnose --json`.
 #[derive(Debug, Serialize)]
 pub struct DiagnoseJsonDocument<'a> {
     schema: u32,
@@ -19,6 +20,7 @@ pub struct DiagnoseJsonDocument<'a> {
     observer: &'a str,
     cluster: &'a str,
     exit_code: u8,
+    overview: ClusterOverview,
     diagnosis: &'a Diagnosis,
     most_advanced: Vec<MostAdvancedPosition>,
     connectivity: Vec<PeerLinkProbeResult>,
@@ -46,6 +48,7 @@ impl<'a> DiagnoseJsonDocument<'a> {
             observer: page.observer,
             cluster: page.cluster,
             exit_code: page.diagnosis.class.exit_code(),
+            overview: ClusterOverview::new(page),
             diagnosis: page.diagnosis,
             most_advanced: most_advanced::most_advanced_positions(page.peers),
             connectivity: connectivity::collect_peer_links(page.peers),

@@ -1,8 +1,8 @@
-//! Renders a full diagnosis for an on-call operator: what is wrong, what to do, since when, and which member has the
-//! newest data, followed by the supporting facts.
+//! Renders a full diagnosis for an on-call operator: what is wrong, the supporting facts, and what to do. The page is
+//! longer than a terminal, so it ends with the advice and repeats the verdict.
 //!
-//! `member_tables`, `connectivity` and `most_advanced` render individual sections. [`summary`] is the short form for
-//! `galera-ctl status`; [`json`] and [`labels`] serve the other output formats.
+//! `member_tables`, `connectivity` and `most_advanced` render individual sections. [`overview`] is the view model of
+//! `galera-ctl status` and the dashboard, and [`summary`] renders it for a terminal.
 
 mod color;
 mod connectivity;
@@ -10,6 +10,9 @@ pub mod json;
 pub mod labels;
 mod member_tables;
 mod most_advanced;
+pub mod overview;
+#[cfg(test)]
+mod schema_reference;
 pub mod summary;
 #[cfg(test)]
 mod tests;
@@ -25,6 +28,7 @@ use protocol::types::observation::PeerStatus;
 
 pub use self::color::ColorMode;
 pub use self::json::DiagnoseJsonDocument;
+use self::overview::ClusterOverview;
 use crate::backup_summary;
 use crate::diagnosis::{
     ClusterCode, ClusterEvidence, Diagnosis, DiagnosisConfidence, MemberCode, MemberDiagnosis, MemberEvidence,
@@ -45,7 +49,7 @@ impl StatusPage<'_> {
     /// Renders the page as text, wrapped at 80 columns except for words that are longer.
     pub fn render(&self, color: ColorMode) -> String {
         let diagnosis = self.diagnosis;
-        let mut page = color.style_by_health(diagnosis.class, &wrap_indented("", &self.title()));
+        let mut page = color.style_by_verdict(diagnosis.class.into(), &wrap_indented("", &self.title()));
         let mut section = |heading: &str, lines: &[String]| {
             if !lines.is_empty() {
                 let _ = write!(page, "\n\n{}", color.style_heading(heading));
@@ -55,7 +59,6 @@ impl StatusPage<'_> {
             }
         };
         section(if diagnosis.code == ClusterCode::Healthy { "State" } else { "What is wrong" }, &self.problem_lines());
-        section("What to do", &diagnosis.advice.render_lines());
         section("Since when", &self.duration_lines());
         section(
             "Who has the newest data",
@@ -73,9 +76,10 @@ impl StatusPage<'_> {
             ]
             .concat(),
         );
-        section("Unhealthy members", &self.unhealthy_member_lines());
+        section("Member details", &self.unhealthy_member_lines());
         section("Warnings", &self.warning_lines());
-        page
+        section("What to do", &diagnosis.advice.render_lines());
+        format!("{page}\n\n{}", summary::render_verdict_and_runbook(&ClusterOverview::new(self), color))
     }
 
     /// Returns the members whose data has diverged, so that their seqnos are not comparable with the others'.
@@ -149,16 +153,7 @@ impl StatusPage<'_> {
         }])
     }
 
-    /// Returns one line per arbitrator. If members' reports differ, one that shows the arbitrator voting is preferred.
     fn arbitrator_lines(&self) -> Vec<String> {
-        let mut reports: Vec<&ArbitratorPollResult> = self
-            .peers
-            .iter()
-            .filter_map(PeerStatus::observation)
-            .flat_map(|observation| &observation.arbitrators)
-            .collect();
-        reports.sort_by_key(|report| (&report.name, !report.is_voting(), report.status.is_none()));
-        reports.dedup_by_key(|report| &report.name);
         let describe = |report: &ArbitratorPollResult| match (&report.status, &report.unreachable_reason) {
             (Some(status), _) => match status.component.filter(|_| report.is_voting()) {
                 Some(component) => format!("{} votes in a primary component of {}", report.name, component.voter_count),
@@ -166,7 +161,7 @@ impl StatusPage<'_> {
             },
             (None, reason) => format!("{} is not reachable: {}", report.name, reason.as_deref().unwrap_or("no answer")),
         };
-        reports.into_iter().map(describe).collect()
+        overview::arbitrator_reports(self.peers).into_iter().map(describe).collect()
     }
 
     fn unhealthy_member_lines(&self) -> Vec<String> {

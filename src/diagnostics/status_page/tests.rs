@@ -110,6 +110,8 @@ fn page_has_all_sections_and_fits_80_columns() {
         }
         let wide: Vec<&str> = page.lines().filter(is_too_wide).collect();
         assert!(wide.is_empty(), "{name}: {wide:#?}");
+        let last_lines: Vec<&str> = page.lines().rev().take(5).collect();
+        assert!(last_lines.iter().any(|line| line.starts_with("Status: ")), "the verdict scrolls away: {page}");
         assert!(!page.contains('\x1b'), "plain output must have no escape sequences");
         assert!(render_page(&peers, ColorMode::Ansi).starts_with("\x1b["), "{name}");
     }
@@ -357,9 +359,9 @@ fn find_schema_violation(schema: &Value, value: &Value, root: &Value, at: &str) 
             "required" if value.is_object() => {
                 rule.as_array().unwrap().iter().all(|key| value.get(key.as_str().unwrap()).is_some())
             }
-            "additionalProperties" => {
-                value.as_object().unwrap().keys().all(|key| keywords["properties"].get(key).is_some())
-            }
+            "additionalProperties" => value
+                .as_object()
+                .is_none_or(|object| object.keys().all(|key| keywords["properties"].get(key).is_some())),
             "required" | "properties" | "items" | "description" | "title" | "$schema" | "$defs" => true,
             other => panic!("{at}: unsupported keyword {other}"),
         };

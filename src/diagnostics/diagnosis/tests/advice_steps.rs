@@ -2,6 +2,7 @@
 
 use protocol::types::disk_usage::DiskUsage;
 use protocol::types::maintenance::MaintenanceScope;
+use protocol::types::observation::WriteStall;
 
 use super::findings::{diagnose_peers, member_names, two_down_and};
 use super::*;
@@ -39,6 +40,23 @@ fn each_step_appears_once_and_names_the_affected_members() {
     ];
     check_all_rows(rows, |(peers, steps, description)| {
         assert_eq!(diagnose_peers(&peers).advice.steps, steps, "{description}")
+    });
+}
+
+#[test]
+fn waiting_is_not_advised_for_a_member_without_a_supervisor() {
+    let advice = diagnose_peers(&two_primaries_and(reachable(empty_member(2).without_supervisor()))).advice;
+    assert!(advice.first_steps_text().ends_with("`monit start mariadb`"), "{advice}");
+}
+
+#[test]
+fn only_confirmed_lock_holders_are_offered_to_kill() {
+    check_all_rows([(true, vec![115]), (false, vec![])], |(lock_holders_confirmed, session_ids)| {
+        let lock_holders = vec!["115 of app, Sleep for 9 s".into()];
+        let stall = WriteStall { lock_holders, lock_holders_confirmed, ..WriteStall::default() };
+        let blocked = primary_of_three(2).with(|o| o.lock_wait = Some(stall));
+        let advice = diagnose_peers(&all_reachable([primary_of_three(0), primary_of_three(1), blocked])).advice;
+        assert_eq!(advice.steps, [OperatorStep::EndLockHolders { member: "mysql/2".into(), session_ids }]);
     });
 }
 
@@ -107,7 +125,14 @@ fn running_agent_with_other_settings_is_not_advised_to_start() {
         (vec![down(), unauthorized_agent(1), unauthorized_agent(2)], vec![fix(&[1, 2])], "the cluster is down"),
         (
             vec![down(), unauthorized_agent(1), unreachable_peer(2)],
-            vec![fix(&[1]), OperatorStep::DefaultForCode(NoPrimaryReachable)],
+            vec![
+                fix(&[1]),
+                OperatorStep::FixMembers {
+                    names: member_names(&[2]),
+                    code: MemberCode::MemberLost,
+                    unsupervised: false,
+                },
+            ],
             "another member's VM is gone",
         ),
     ];

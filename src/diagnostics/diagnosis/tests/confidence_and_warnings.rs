@@ -336,7 +336,8 @@ fn diagnosis_serializes_codes_by_name() {
     let diagnosis = diagnose(&cluster_of_size(3), &two_primaries_and(unreachable_peer(2)));
     let json = serde_json::to_value(&diagnosis).unwrap();
     assert_eq!((&json["code"], &json["members"][2]["code"]), (&"Degraded".into(), &"AgentUnreachable".into()));
-    assert_eq!(json["advice"]["commands"], serde_json::json!([]), "commands are listed separately from the text");
+    let commands = serde_json::json!([{ "member": null, "command": "bosh cck", "last_resort": false }]);
+    assert_eq!(json["advice"]["commands"], commands, "commands are listed separately from the text");
     assert!(diagnosis.to_string().lines().all(|l| l.chars().count() <= 80), "{diagnosis}");
 }
 

@@ -124,6 +124,7 @@ fn finding_names_the_faulty_member_of_a_primary_component() {
         member_count,
         counts_stopped_member: false,
         unhealthy: member_names(&[n]),
+        donors: Vec::new(),
     };
     assert_cluster_findings([
         (

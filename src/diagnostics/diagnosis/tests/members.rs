@@ -309,7 +309,7 @@ fn member_without_recovered_position_is_advised_to_start_not_rejoin() {
     let diagnosis = diagnose(&cluster_of_size(3), &peers);
     assert_eq!((diagnosis.code, diagnosis.members[2].code), (Degraded, MemberDown));
     assert!(
-        diagnosis.advice.first_steps_text().contains("mysql/2: ")
+        diagnosis.advice.first_steps_text().contains("The supervisor is not running on mysql/2")
             && diagnosis.advice.first_steps_text().contains("monit start mariadb"),
         "{diagnosis}"
     );

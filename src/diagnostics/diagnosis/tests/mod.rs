@@ -70,7 +70,7 @@ pub(super) fn is_too_wide(line: &&str) -> bool {
     line.chars().count() > 80 && !text.starts_with("galera-ctl ") && !text.starts_with("/var/vcap/")
 }
 
-/// Asserts that the diagnosis and its status page fit 80 columns, and returns the page.
+/// Asserts that the diagnosis and its status page fit 80 columns, and that the status screen fits 80x24. Returns the page.
 pub(super) fn assert_fits_terminal(diagnosis: &Diagnosis, peers: &[PeerStatus]) -> String {
     let observed_at = std::time::SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(1_700_000_000);
     let page = StatusPage { cluster: "galera", observer: "mysql/0", observed_at, diagnosis, peers };
@@ -79,6 +79,7 @@ pub(super) fn assert_fits_terminal(diagnosis: &Diagnosis, peers: &[PeerStatus]) 
         let wide: Vec<&str> = text.lines().filter(is_too_wide).collect();
         assert!(wide.is_empty(), "{wide:#?}");
     }
+    status_screen::assert_fits_80x24(diagnosis, peers);
     page
 }
 
@@ -86,7 +87,7 @@ pub(super) fn assert_fits_terminal(diagnosis: &Diagnosis, peers: &[PeerStatus]) 
 fn assert_third_member_golden(diagnosis: &Diagnosis, peers: &[PeerStatus], description: &str) {
     assert_fits_terminal(diagnosis, peers);
     let (page, code) = (golden::render_page(peers), diagnosis.members[2].code);
-    let unhealthy = page.split("\n\n").find(|part| part.starts_with("Unhealthy members")).unwrap_or_default();
+    let unhealthy = page.split("\n\n").find(|part| part.starts_with("Member details")).unwrap_or_default();
     let own = unhealthy.split("\n  mysql/").find(|member| member.contains(&format!("2: {code}")));
     golden::assert_matches_golden(
         &format!("member-{code}"),

@@ -1,0 +1,429 @@
+//! View model behind `galera-ctl status`, its JSON form and the web dashboard. All text is plain: no markup or color.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use galera::timestamp::Timestamp;
+use galera::wsrep::WsrepLocalState;
+use protocol::format::{capitalize_sentence, format_names};
+use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
+use protocol::rules::switchover::{ProxyStatus, SwitchoverRefused, agreed_writer_index};
+use protocol::shell_commands::BOOTSTRAP_COMMAND;
+use protocol::types::arbitrator::ArbitratorPollResult;
+use protocol::types::cluster_topology::{Member, join_names};
+use protocol::types::observation::{Observation, PeerStatus};
+use serde::Serialize;
+
+use super::StatusPage;
+use crate::backup_summary::render_backup_line;
+use crate::diagnosis::{
+    ClusterCode, ClusterFinding, HealthClass, MemberCode, MemberDiagnosis, MemberFinding, SupervisorPresence,
+    WarningCode,
+};
+
+/// The state of the cluster, in the order in which an operator reads it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ClusterOverview {
+    pub cluster: String,
+    /// MariaDB version, such as `10.11.19`. Several versions are separated by commas.
+    pub version: Option<String>,
+    pub verdict: Verdict,
+    pub code: ClusterCode,
+    /// Latest possible start of the current state, such as `18:45:21 UTC`, with the date if that is not today. `None`
+    /// if healthy or unknown.
+    pub since: Option<String>,
+    /// The state in one or two sentences, such as `No reachable member has quorum.`
+    pub summary: String,
+    /// Number of further members that can fail at once without an outage; `None` while clients cannot write.
+    pub failures_tolerated: Option<usize>,
+    /// The member to which the proxies send writes.
+    pub writer: Option<String>,
+    /// The reason why `writer` is `None` although the cluster has proxies and is serving.
+    pub writer_note: Option<String>,
+    /// One line on backups.
+    pub backups: String,
+    pub members: Vec<MemberRow>,
+    /// What happens without an operator, shown above the steps.
+    pub automatic_recovery: Option<String>,
+    /// The steps to try first, in order.
+    pub next_steps: Vec<NextStep>,
+    /// Pointer to the path that can lose data. Its command only prints a plan.
+    pub dry_run: Option<NextStep>,
+    /// A mistake to avoid in this state.
+    pub caution: Option<String>,
+    pub warnings: Vec<WarningRow>,
+    /// The TLS certificate that expires first, unless a warning already names it. Lets an operator confirm that a
+    /// renewed certificate was deployed.
+    pub next_certificate_expiry: Option<String>,
+    /// True if the state could be transient and a second poll has not confirmed it.
+    pub unconfirmed: bool,
+    /// Path of the runbook page in the release's repository; `None` if healthy.
+    pub runbook: Option<String>,
+}
+
+impl ClusterOverview {
+    pub fn new(page: &StatusPage) -> ClusterOverview {
+        let StatusPage { diagnosis, peers, .. } = *page;
+        let (verdict, advice) = (Verdict::from(diagnosis.class), &diagnosis.advice);
+        let is_incident = verdict != Verdict::Healthy;
+        let primary = match find_primary_components(observations(peers)) {
+            PrimaryComponents::One(primary) => Some(primary),
+            PrimaryComponents::None | PrimaryComponents::Split(_) => None,
+        };
+        let serving = primary.as_ref().filter(|_| matches!(verdict, Verdict::Healthy | Verdict::Degraded));
+        let writer = current_writer(peers).map(|member| member.name.clone());
+        let rows = peers.iter().zip(&diagnosis.members).map(|(peer, member)| MemberRow {
+            role: member_role(peer, peers),
+            lag: serving.and_then(|primary| transactions_behind(peer.observation()?, primary)),
+            ..member_row(peer, member, verdict)
+        });
+        let awaited = peers.iter().filter(|peer| peer.observation().is_none_or(|o| o.supervisor.status().is_none()));
+        let awaited: Vec<String> = awaited.map(|peer| peer.member.name.clone()).collect();
+        let steps = advice.first_step_instructions().into_iter().filter(|_| is_incident).map(|step| NextStep {
+            command: (!step.commands.is_empty()).then(|| step.commands.join("\n")),
+            text: step.text,
+        });
+        let warnings = diagnosis.warnings.iter().map(|w| WarningRow { code: w.code(), message: w.to_string() });
+        ClusterOverview {
+            cluster: page.cluster.to_owned(),
+            version: server_versions(peers),
+            verdict,
+            code: diagnosis.code,
+            since: incident_start(page, verdict).filter(|_| is_incident),
+            summary: summarize(page, primary.as_ref(), writer.as_deref()),
+            failures_tolerated: serving.and_then(|primary| failures_tolerated(page, primary)),
+            writer_note: explain_missing_writer(peers).filter(|_| serving.is_some() && writer.is_none()),
+            writer,
+            backups: render_backup_line(peers),
+            members: rows.chain(arbitrator_reports(peers).into_iter().map(arbitrator_row)).collect(),
+            automatic_recovery: advice.automatic_action_summary(&awaited),
+            next_steps: steps.collect(),
+            dry_run: dry_run_pointer(page),
+            caution: is_incident.then(|| format!("{}.", advice.caution_text())),
+            warnings: warnings.collect(),
+            next_certificate_expiry: next_certificate_expiry(page),
+            unconfirmed: diagnosis.needs_second_poll,
+            runbook: is_incident.then(|| format!("docs/src/troubleshooting/codes/{}.md", diagnosis.code)),
+        }
+    }
+}
+
+/// Whether the database serves clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Verdict {
+    Healthy,
+    Degraded,
+    /// No member is primary, or the cluster is unsafe to use, as in a split brain.
+    Down,
+    /// No agent is reachable.
+    Unknown,
+}
+
+impl From<HealthClass> for Verdict {
+    fn from(class: HealthClass) -> Verdict {
+        match class {
+            HealthClass::Healthy => Verdict::Healthy,
+            HealthClass::Degraded => Verdict::Degraded,
+            HealthClass::DownRecoverable | HealthClass::DownNeedsOperator => Verdict::Down,
+            HealthClass::Unreachable => Verdict::Unknown,
+        }
+    }
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format!("{self:?}").to_uppercase())
+    }
+}
+
+/// One row of the member table. `None` means unknown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MemberRow {
+    pub name: String,
+    /// Empty for an arbitrator.
+    pub address: String,
+    pub az: Option<String>,
+    /// `None` if the member receives no clients.
+    pub role: Option<MemberRole>,
+    /// Such as `Synced`, `Donor`, `Joiner`, `non-Primary`, `Inconsistent`, `stopped` or `unreachable`.
+    pub state: String,
+    /// `None` for an arbitrator.
+    pub code: Option<MemberCode>,
+    /// True if nothing is wrong with the member. A donor is healthy.
+    pub healthy: bool,
+    pub seqno: Option<u64>,
+    /// Number of transactions by which the member trails the most advanced member of the primary component.
+    pub lag: Option<u64>,
+    /// Number of open client connections.
+    pub connections: Option<u64>,
+    pub disk_used_percent: Option<u64>,
+    /// What is wrong with the member, or what it is busy with; `None` if it simply serves clients.
+    pub detail: Option<String>,
+}
+
+/// The part that a member plays for clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberRole {
+    Writer,
+    Standby,
+    /// Serves clients, and no proxy of this release chooses a single writer.
+    Primary,
+    Arbitrator,
+}
+
+impl fmt::Display for MemberRole {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format!("{self:?}").to_lowercase())
+    }
+}
+
+/// An instruction for the operator.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct NextStep {
+    /// The instruction without final punctuation. It says on which VM to run `command`.
+    pub text: String,
+    /// One shell command per line.
+    pub command: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct WarningRow {
+    pub code: WarningCode,
+    pub message: String,
+}
+
+fn observations(peers: &[PeerStatus]) -> impl Iterator<Item = &Observation> {
+    peers.iter().filter_map(PeerStatus::observation)
+}
+
+fn proxy_statuses(peers: &[PeerStatus]) -> Vec<ProxyStatus> {
+    observations(peers).flat_map(|o| o.proxies.iter().cloned()).collect()
+}
+
+fn can_serve(observation: &Observation) -> bool {
+    observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
+}
+
+/// Returns the member that all proxies use as their writer. `None` if there is no proxy, if the proxies disagree, or if
+/// that member has failed: a proxy chooses the next writer only when a client connects.
+pub fn current_writer(peers: &[PeerStatus]) -> Option<&Member> {
+    let index = agreed_writer_index(&proxy_statuses(peers)).ok()??;
+    let writer = peers.iter().find(|peer| peer.member.index == index)?;
+    writer.observation().is_some_and(can_serve).then_some(&writer.member)
+}
+
+fn explain_missing_writer(peers: &[PeerStatus]) -> Option<String> {
+    match agreed_writer_index(&proxy_statuses(peers)) {
+        Err(SwitchoverRefused::NoProxy) => None,
+        Err(_) => Some("the proxies disagree, which is normal for seconds during a failover".into()),
+        Ok(_) => Some("none; the proxies choose one when the next client connects".into()),
+    }
+}
+
+fn member_role(peer: &PeerStatus, peers: &[PeerStatus]) -> Option<MemberRole> {
+    let observation = peer.observation().filter(|o| can_serve(o))?;
+    let proxies = proxy_statuses(peers);
+    if proxies.iter().any(|proxy| proxy.writer_index == Some(peer.member.index)) {
+        return Some(MemberRole::Writer);
+    }
+    let role = if proxies.is_empty() { MemberRole::Primary } else { MemberRole::Standby };
+    (!observation.out_of_rotation && !observation.stall_damping_active).then_some(role)
+}
+
+fn server_versions(peers: &[PeerStatus]) -> Option<String> {
+    let running = observations(peers).filter_map(|o| Some(o.wsrep.as_ref()?.server_version.clone()));
+    let mut versions: BTreeSet<String> = running.filter(|version| !version.is_empty()).collect();
+    if versions.is_empty() {
+        versions.extend(observations(peers).filter_map(|o| Some(o.member.mariadb_series?.to_string())));
+    }
+    (!versions.is_empty()).then(|| join_names(versions.iter().map(String::as_str)))
+}
+
+fn incident_start(page: &StatusPage, verdict: Verdict) -> Option<String> {
+    let members = page.diagnosis.members.iter();
+    let longest_stall = members.clone().filter_map(|member| match &member.finding {
+        MemberFinding::WritesStalled(stall) => Some(stall.stalled_secs),
+        _ => None,
+    });
+    // A member without a supervisor has no timer, so the other members' timers must do.
+    let last_change =
+        || members.clone().filter_map(|member| member.age_secs).min().filter(|_| verdict == Verdict::Down);
+    let age_secs = page.diagnosis.age_secs.or(longest_stall.max()).or_else(last_change)?;
+    let now = Timestamp::from(page.observed_at);
+    let start = now.saturating_sub(Duration::from_secs(age_secs));
+    let date = |time: Timestamp| time.to_string().split(' ').next().map(str::to_owned);
+    Some(format!("{} UTC", if date(start) == date(now) { start.time_of_day() } else { start.to_string() }))
+}
+
+fn summarize(page: &StatusPage, primary: Option<&PrimaryComponent>, writer: Option<&str>) -> String {
+    let synced = format!("{} of {} members synced", primary.map_or(0, |p| p.synced_members.len()), page.peers.len());
+    let blocked = page.diagnosis.members.iter().filter(|member| member.code == MemberCode::WritesStalled);
+    let blocked: Vec<String> = blocked
+        .map(|m| if writer == Some(m.name.as_str()) { format!("{} (the writer)", m.name) } else { m.name.clone() })
+        .collect();
+    let text = match &page.diagnosis.finding {
+        ClusterFinding::Degraded { .. } if !blocked.is_empty() => {
+            format!("writes are blocked on {}", format_names(&blocked))
+        }
+        ClusterFinding::Degraded { unhealthy, member_count, .. }
+            if !unhealthy.is_empty() && primary.is_some_and(|p| p.synced_members.len() == *member_count) =>
+        {
+            format!("{synced}, with a problem on {}", format_names(unhealthy))
+        }
+        ClusterFinding::Healthy { .. } | ClusterFinding::Degraded { .. } => synced,
+        ClusterFinding::MinorityOnly { missing_count, last_view_size, .. } if 2 * missing_count > *last_view_size => {
+            "no reachable member has quorum. The unreachable members may still be serving clients".into()
+        }
+        ClusterFinding::MinorityOnly { .. } | ClusterFinding::NoPrimaryReachable { .. } => {
+            "no reachable member has quorum".into()
+        }
+        finding @ ClusterFinding::SplitBrain(_) => format!("split brain: {finding}"),
+        finding => finding.to_string(),
+    };
+    format!("{}.", capitalize_sentence(&text))
+}
+
+/// Returns how many voters can crash at once while a majority and one member with complete data remain.
+fn failures_tolerated(page: &StatusPage, primary: &PrimaryComponent) -> Option<usize> {
+    if matches!(page.diagnosis.code, ClusterCode::PrimaryNoUsableMember | ClusterCode::PrimaryWritesStalled) {
+        return None;
+    }
+    // Galera counts a crashed member for some more seconds.
+    let not_stopped = page.peers.len() - observations(page.peers).filter(|o| o.process.is_none()).count();
+    let data_votes = usize::try_from(primary.data_member_count).ok()?.min(not_stopped);
+    let votes = data_votes.saturating_add(usize::try_from(primary.arbitrator_count).ok()?);
+    let without_agent = MemberFinding::AgentUnreachableServerUp { in_primary_component: true };
+    let copies = observations(page.peers).filter(|o| can_serve(o)).count()
+        + page.diagnosis.members.iter().filter(|member| member.finding == without_agent).count();
+    Some((votes.saturating_sub(1) / 2).min(copies.saturating_sub(1)))
+}
+
+fn dry_run_pointer(page: &StatusPage) -> Option<NextStep> {
+    let advice = &page.diagnosis.advice;
+    advice.last_resort.as_ref()?;
+    let unreachable = page.peers.iter().filter(|peer| peer.observation().is_none());
+    let condition = match join_names(unreachable.map(|peer| peer.member.name.as_str())) {
+        _ if advice.needs_operator_choice() => "Once you have chosen a member".to_owned(),
+        names if names.is_empty() => "If the steps do not help".to_owned(),
+        names => format!("If {names} cannot be recovered"),
+    };
+    Some(NextStep {
+        text: format!("{condition}, see what a forced bootstrap would lose"),
+        command: Some(format!("{BOOTSTRAP_COMMAND} --dry-run")),
+    })
+}
+
+fn next_certificate_expiry(page: &StatusPage) -> Option<String> {
+    let certificates = observations(page.peers).filter_map(|o| o.host.next_expiring_certificate.as_ref());
+    let first = certificates.min_by_key(|certificate| certificate.days_left)?;
+    let warned = page.diagnosis.warnings.iter().any(|warning| warning.code() == WarningCode::CertificateExpiring);
+    (!warned).then(|| first.to_string())
+}
+
+fn transactions_behind(observation: &Observation, primary: &PrimaryComponent) -> Option<u64> {
+    let position = observation.position_status.position().filter(|p| Some(p.state_uuid()) == primary.state_uuid)?;
+    primary.max_seqno.checked_sub(position.seqno())
+}
+
+/// Fills in the columns that depend on this member alone.
+fn member_row(peer: &PeerStatus, member: &MemberDiagnosis, verdict: Verdict) -> MemberRow {
+    let observation = peer.observation();
+    let disk_used_percent = observation.and_then(|o| {
+        let total = o.host.total_bytes?;
+        total.checked_sub(o.host.free_bytes?)?.checked_mul(100).filter(|_| total > 0).map(|used| used.div_ceil(total))
+    });
+    MemberRow {
+        name: peer.member.name.clone(),
+        address: peer.member.address.clone(),
+        az: peer.member.az.clone(),
+        role: None,
+        state: observation.map_or("unreachable", |o| state_label(o, member)).to_owned(),
+        code: Some(member.code),
+        healthy: matches!(member.finding, MemberFinding::MemberOk | MemberFinding::Donor),
+        seqno: observation.and_then(|o| Some(o.position_status.position()?.seqno())),
+        lag: None,
+        connections: observation.and_then(|o| o.client_connections),
+        disk_used_percent,
+        detail: match verdict {
+            Verdict::Healthy => None,
+            Verdict::Degraded => (member.finding != MemberFinding::MemberOk).then(|| member.message()),
+            Verdict::Down | Verdict::Unknown => Some(outage_detail(peer, member)),
+        },
+    }
+}
+
+/// Returns Galera's name for the member's state, or a lower-case word if Galera reports none.
+fn state_label(observation: &Observation, member: &MemberDiagnosis) -> &'static str {
+    match (member.code, &observation.wsrep, &observation.process) {
+        (MemberCode::Inconsistent, ..) => "Inconsistent",
+        (MemberCode::Leaving, ..) => "stopping",
+        (MemberCode::Disconnected, ..) => "Disconnected",
+        (_, Some(wsrep), _) if !wsrep.wsrep_on => "wsrep_on=OFF",
+        (_, Some(wsrep), _) => match wsrep.local_state {
+            WsrepLocalState::Inconsistent => "Inconsistent",
+            WsrepLocalState::Joining => "Joiner",
+            _ if !wsrep.is_primary() => "non-Primary",
+            WsrepLocalState::Synced => "Synced",
+            WsrepLocalState::Donor => "Donor",
+            WsrepLocalState::Joined => "Joined",
+            WsrepLocalState::Initialized => "Initialized",
+        },
+        (_, None, None) => "stopped",
+        (_, None, Some(process)) if process.is_offline_run => "recovering",
+        (_, None, Some(process)) if process.has_sst_script => "Joiner",
+        _ if observation.may_have_been_primary_since_start() => "running",
+        _ => "starting",
+    }
+}
+
+/// Describes a member during an outage. The common cases are shortened to fit a table column, because the verdict and
+/// the steps already explain them.
+fn outage_detail(peer: &PeerStatus, member: &MemberDiagnosis) -> String {
+    let crashes = peer.observation().map(|o| &o.crashes).filter(|crashes| crashes.consecutive > 0);
+    let crash = crashes.and_then(|c| c.last_exit.as_ref()).map_or(String::new(), |exit| format!("; crashed ({exit})"));
+    match &member.finding {
+        MemberFinding::NonPrimary => "running; rejects queries".into(),
+        MemberFinding::StuckAtStartup { has_stale_view: false, .. } => "stuck at startup, waiting for quorum".into(),
+        MemberFinding::MemberDown(SupervisorPresence::Supervised(_)) => format!("supervisor is waiting{crash}"),
+        MemberFinding::MemberDown(SupervisorPresence::Unsupervised(_)) => format!("supervisor is not running{crash}"),
+        MemberFinding::AgentUnreachableJobsStopped => "the VM is up, but its jobs are stopped".into(),
+        MemberFinding::AgentUnreachableNoPeerToAsk | MemberFinding::MemberLost(_) => {
+            format!("no response from {}", peer.member.address)
+        }
+        _ => member.message(),
+    }
+}
+
+/// Returns one report per arbitrator. If members' reports differ, one that shows the arbitrator voting is preferred.
+pub(super) fn arbitrator_reports(peers: &[PeerStatus]) -> Vec<&ArbitratorPollResult> {
+    let mut reports: Vec<&ArbitratorPollResult> = observations(peers).flat_map(|o| &o.arbitrators).collect();
+    reports.sort_by_key(|report| (&report.name, !report.is_voting(), report.status.is_none()));
+    reports.dedup_by_key(|report| &report.name);
+    reports
+}
+
+/// The row has no detail, because the warning `ArbitratorAbsent` gives the reason.
+fn arbitrator_row(report: &ArbitratorPollResult) -> MemberRow {
+    let state = match report.status {
+        None => "unreachable",
+        Some(_) if report.is_voting() => "voting",
+        Some(_) => "not voting",
+    };
+    MemberRow {
+        name: report.name.clone(),
+        address: String::new(),
+        az: None,
+        role: Some(MemberRole::Arbitrator),
+        state: state.to_owned(),
+        code: None,
+        healthy: report.is_voting(),
+        seqno: None,
+        lag: None,
+        connections: None,
+        disk_used_percent: None,
+        detail: None,
+    }
+}

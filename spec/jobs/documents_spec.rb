@@ -204,7 +204,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     code = (sources + Dir.glob('{jobs/*/{spec,templates/**/*.erb},templates/**/*.yml}', base: RELEASE_DIR)).map { |path| read(path) }.join("\n")
     known = code.scan(/[a-z][\w.]*\w/).flat_map { |name| [name, *name.split('.')] }.to_set
     known += %w[down_recoverable down_needs_operator] # Serde derives these from enum variants.
-    foreign = /\A(wsrep_|innodb_|evs\.|shop\.)|\A(health\.enabled|migrated_from|concatenate_cas)\z/
+    foreign = /\A(wsrep_|innodb_|evs\.|shop\.)|\A(health\.enabled|honor_labels|migrated_from|concatenate_cas)\z/
     handwritten = book.grep_v(%r{/how-to/migrate/}).reject { |path| generated?(path) }
     names = scan_files(/`([a-z][a-z0-9]*(?:[._][a-z0-9]+)+)(?:: [^`]*)?`/, handwritten).transform_values(&:flatten)
     expect(names.values.flatten).to include('gcache_size', 'drain.timeout', 'proxy.writer')

@@ -34,6 +34,7 @@ impl Timestamp {
 
     /// Splits a log line into its leading timestamp and the rest. Accepts `2017-10-21 21:57:32 1 [Note] ...`,
     /// `171021 21:56:54 mysqld_safe ...` and this release's RFC 3339 format. MariaDB pads the hour with a space.
+    /// An offset such as `+02:00` or `+0200` is applied. A time without one is taken to be UTC.
     pub fn parse_log_prefix(line: &str) -> Option<(Timestamp, &str)> {
         let short = |line: &'_ str| -> Option<(String, usize)> {
             let (date, clock) = (line.get(..6)?, line.get(7..15)?);
@@ -55,6 +56,10 @@ impl Timestamp {
             timestamp.0 += millis.parse::<u64>().unwrap_or_default();
         }
         let rest = line.get(end..).unwrap_or_default();
+        let (zone, after_zone) = rest.split_once(' ').unwrap_or((rest, ""));
+        if let Some(offset_millis) = parse_log_utc_offset(zone) {
+            return Some((Timestamp(timestamp.0.checked_add_signed(-offset_millis)?), after_zone.trim_start()));
+        }
         Some((timestamp, rest.strip_prefix('Z').unwrap_or(rest).trim_start()))
     }
 
@@ -90,6 +95,13 @@ fn split_utc_offset(text: &str) -> Option<(&str, i64)> {
     let two_digits = |field: &str, max: i64| field.parse::<i64>().ok().filter(|n| field.len() == 2 && *n <= max);
     let millis = (two_digits(hours, 23)? * 60 + two_digits(minutes, 59)?) * 60_000;
     (!local.ends_with('Z')).then_some((local, if offset.starts_with('-') { -millis } else { millis }))
+}
+
+/// Parses `+02:00`, or `+0200` as journalctl prints it, into milliseconds east of UTC.
+fn parse_log_utc_offset(zone: &str) -> Option<i64> {
+    let (hours, minutes) = zone.split_at_checked(3).filter(|_| zone.starts_with(['+', '-']))?;
+    let (_, millis) = split_utc_offset(&format!("1970-01-01{hours}:{}", minutes.trim_start_matches(':')))?;
+    Some(millis)
 }
 
 impl From<SystemTime> for Timestamp {
@@ -141,6 +153,8 @@ mod tests {
             "2017-10-21T21:57:32.000Z INFO x",
             "171021 21:57:32 mysqld_safe x",
             "2017-10-21 21:57:32",
+            "2017-10-21T23:57:32.000000+02:00 0 [Note] x",
+            "2017-10-21T16:27:32-0530 db1 x",
         ] {
             assert_eq!(Timestamp::parse_log_prefix(line).map(|(m, _)| m), Some(at), "{line}");
         }

@@ -78,6 +78,29 @@ pub(super) fn collect_log(
     Ok(())
 }
 
+/// Emits the last journal line before `from` that records one of `events`. A server can run for months without logging
+/// its state, so the timeline needs this line to know the state at the start of the time range.
+pub(super) fn collect_last_event_before(
+    emitter: &mut MaskingChunkEmitter,
+    name: &str,
+    path: &Path,
+    from: Timestamp,
+    events: &[&str],
+) -> Result<(), CollectionStopped> {
+    let patterns: Vec<String> = events.iter().map(|event| format!("\"event\":\"{event}\"")).collect();
+    for (file, _) in list_rotated_files(path).into_iter().filter(|(_, compressed)| !compressed) {
+        // `collect_log` reports a journal that cannot be read.
+        let Ok(file) = File::open(file) else { continue };
+        let mut reader = RedactingLineReader { reader: BufReader::new(file), in_statement: false };
+        let lines = std::iter::from_fn(|| reader.read_raw_line());
+        let earlier = lines.take_while(|line| line_timestamp(line).is_none_or(|at| at < from));
+        if let Some(line) = earlier.filter(|line| patterns.iter().any(|pattern| line.contains(pattern))).last() {
+            return emitter.emit_lines(name, std::iter::once(line));
+        }
+    }
+    Ok(())
+}
+
 /// Returns the log and its rotated files, newest first, each with a flag that is true if the file is gzipped.
 fn list_rotated_files(path: &Path) -> Vec<(PathBuf, bool)> {
     const MAX_ROTATIONS: u32 = 14;
@@ -312,6 +335,24 @@ mod tests {
             "{text} {missing:?}"
         );
         assert_eq!(collect_range(&dir.path().join("none.log"), "2020-11-21", "2026-11-22", 9).1, ["no such file"]);
+    }
+
+    #[test]
+    fn last_state_before_the_time_range_is_collected() {
+        let dir = tempfile::tempdir().unwrap();
+        let line = |day: u32, event: &str| format!("{{\"at\":\"2026-03-0{day}T00:00:00Z\",\"event\":\"{event}\"}}\n");
+        std::fs::write(dir.path().join("j.1"), line(1, "view") + &line(2, "view") + &line(3, "other")).unwrap();
+        std::fs::write(dir.path().join("j"), line(4, "other") + &line(6, "view")).unwrap();
+        let mut chunks = Vec::new();
+        let mut take = |chunk| {
+            chunks.push(chunk);
+            Ok(())
+        };
+        let mut emitter =
+            MaskingChunkEmitter { masker: SecretMasker::default(), remaining_bytes: 1 << 20, sink: &mut take };
+        let from = Timestamp::parse("2026-03-05").unwrap();
+        collect_last_event_before(&mut emitter, "j", &dir.path().join("j"), from, &["view"]).unwrap();
+        assert_eq!(chunks, [ReportChunk::Text { file: "j".into(), text: line(2, "view") }]);
     }
 
     // Covers: C4

@@ -101,7 +101,9 @@ impl MemberReportCollector<'_> {
         for name in ["grastate.dat", "gvwstate.dat"] {
             emitter.emit_small_file(name, &config.mariadb.data_dir.join(name), true)?;
         }
-        for name in ["journal.jsonl", "diagnosis.jsonl"] {
+        let server_events = ["view.changed", "mariadbd.started", "mariadbd.stopped", "mariadbd.crashed"];
+        for (name, events) in [("journal.jsonl", &server_events[..]), ("diagnosis.jsonl", &["diagnosis.changed"][..])] {
+            logs::collect_last_event_before(emitter, name, &state.join(name), self.scope.from, events)?;
             logs::collect_log(emitter, name, &state.join(name), &self.scope, self.scope.max_bytes / 4)?;
         }
         logs::collect_log(

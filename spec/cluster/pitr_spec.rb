@@ -170,7 +170,7 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     expect(backup(1, 'transactions', backup_names[-2]).text).to include('DROP TABLE', "transactions #{backup_names.last}")
     expect(error_text(backup(1, 'restore', '--before-gtid', '0-1-999999'))).to include('have different state UUIDs')
     expect(backup(1, 'list').out.scan(/State UUID +(\w+)/).flatten.uniq).to eq(%w[same DIFFERENT])
-    expect(ctl(0, 'report').text).to include("The newest verified backup is #{backup_names.last}", "- #{backup_names[-2]}")
+    expect(lab.exec(0, 'cat', ctl(0, 'report').out[%r{/\S+/report\.txt}]).out).to include("The newest verified backup is #{backup_names.last}", "- #{backup_names[-2]}")
   end
 
   it 'restores into a new deployment with another name after a total loss' do

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'time'
 require 'tmpdir'
 require 'yaml'
 require_relative 'support/cluster_helpers'
@@ -44,9 +45,11 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     wait('the command to run') { lab.exec(1, 'pgrep', '-f', planted[:command]).ok? }
     result = lab.run_errand('report', instance: 'mysql/0').fetch('mysql/0')
     expect(result).to be_ok, result.to_s
-    expect(result.out.bytesize).to be < 1_000_000
-    expect(result.out).to include('Healthy: ', 'Connectivity', 'mysql/1 open/open')
+    expect(result.out.lines.size).to be < 25
+    expect(result.out).to start_with('The logs show no outage.').and include('Healthy: ', "bosh logs mysql/0 --only 'mariadb/reports/")
+    expect(bundle_of(result.out)).to start_with('/var/vcap/sys/log/mariadb/reports/')
     files = unpacked(0, bundle_of(result.out))
+    expect(files['report.txt']).to include('The logs show no outage.', 'Connectivity', 'mysql/1 open/open')
     %w[observation.json journal.jsonl member-state.json grastate.dat mariadb.err.log galera-start.log galera-agent.log processes.txt sockets.txt disks.txt
        data-directory.txt kernel.txt versions.txt sql/status.txt sql/variables.txt sql/provider-options.txt sql/connections.txt config/mariadb/my.cnf].each do |name|
       3.times { |n| expect(files["mysql-#{n}/#{name}"].to_s.strip).not_to be_empty, "mysql-#{n}/#{name}: #{files['missing.txt']}" }
@@ -160,7 +163,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
   end
 
   # Covers: S21
-  it 'publishes a change of diagnosis to the hook, journal, metrics and events' do
+  it 'publishes a change of diagnosis to the hook, journal, metrics and events, and reports a power loss as an outage' do
     changes = wait('the on-diagnosis hook to receive Healthy') do
       found = lab.exec(0, 'cat', "#{hooks}/diagnoses").out.lines.map(&:strip).reject(&:empty?).map { |l| JSON.parse(l) }
       found if found.last && found.last['code'] == 'Healthy'
@@ -171,6 +174,26 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     expect(lines.map { |l| l['event'] }).to include('diagnosis.changed', 'mariadbd.crashed', 'synced')
     expect(ctl(0, 'events').out).to match(/diagnosis +Healthy: /)
     expect(metrics(0)).to include('mariadb_galera_bootstraps_total{proof="EveryMemberSeen"} 1')
+
+    wait_sst_flushed
+    window_start = Time.now.utc
+    lab.power_off(1, 2)
+    off = Time.now
+    wait('mysql/0 to lose quorum') { wsrep(0, 'cluster_status') == 'non-Primary' }
+    on = Time.now
+    lab.power_on(1, 2)
+    wait_healthy
+    # The window contains no start of mysql/0, as on a cluster that has run for months.
+    report = JSON.parse(ctl(0, 'report', '--from', window_start.iso8601(3), '--json').out)
+    outage = report.dig('summary', 'outages').last
+    expect(outage).to include('confirmed' => true, 'ended_by' => /PC recovery|bootstrapped/,
+                              'causes' => [%r{\Amysql/1, mysql/2 ended without a shutdown}, %r{\Amysql/0 lost quorum}])
+    expect(Time.iso8601(outage['earliest_start'])).to be_between(off - 1, on)
+    expect(Time.iso8601(outage['end'])).to be_between(on, Time.now)
+    lab.exec(0, 'sh', '-c', 'cd "$0" && tar xzf bundle.tar.gz --strip-components=1', report['directory'])
+    members = JSON.parse(ctl(0, 'timeline', report['directory'], '--json').out)['members']
+    states = members.map { |member| member['states'].find { |s| Time.iso8601(s['to']) > on }['state'] }
+    expect(states).to eq(%w[non_primary unknown unknown])
   end
 
   it "runs the post-bootstrap hook after a bootstrap through Cloud Foundry's API" do

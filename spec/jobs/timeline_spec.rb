@@ -10,7 +10,7 @@ RSpec.describe 'galera-ctl timeline', type: :rendering do
     @dir = Dir.mktmpdir
     FileUtils.mkdir_p("#{@dir}/logs")
     FileUtils.cp(fixture, "#{@dir}/logs/mysql-1.err.log")
-    @out, @err, @status = Open3.capture3({}, Rendering.program('galera-ctl'), 'timeline', "#{@dir}/logs", '--html', "#{@dir}/page.html", unsetenv_others: true)
+    @out, @err, @status = Open3.capture3({}, Rendering.program('galera-ctl'), 'timeline', "#{@dir}/logs", '--all', '--html', "#{@dir}/page.html", unsetenv_others: true)
   end
 
   after(:context) { FileUtils.rm_rf(@dir) }
@@ -29,9 +29,36 @@ RSpec.describe 'galera-ctl timeline', type: :rendering do
     expect(@out.lines.grep(/no quorum possible/).size).to be >= 1
   end
 
+  it 'prints a short summary by default, and everything as JSON' do
+    out, = Open3.capture2(Rendering.program('galera-ctl'), 'timeline', fixture)
+    expect(out).to start_with('Clients could not write').and include('--all lists all')
+    expect(out.lines.size).to be < 45
+    json = JSON.parse(Open3.capture2(Rendering.program('galera-ctl'), 'timeline', fixture, '--json').first)
+    expect(json.dig('summary', 'outages')).to match([a_hash_including('confirmed' => true, 'end' => nil)])
+    expect(json.dig('members', 0, 'states').last).to include('state' => 'non_primary', 'component_size' => 3)
+  end
+
+  it 'fits the width of a phone, and hides minor events until asked', :extended do
+    probe = <<~HTML
+      <script>
+        const shown = selector => [...document.querySelectorAll(selector)].filter(e => e.getClientRects().length > 0);
+        const rows = shown('tr[id]').length;
+        document.getElementById('all').click();
+        const textWidth = Math.min(...shown('tr[id] td:last-child').map(e => e.offsetWidth));
+        document.title = JSON.stringify([innerWidth, document.documentElement.scrollWidth, textWidth, rows, shown('tr[id]').length]);
+      </script>
+    HTML
+    File.write("#{@dir}/phone.html", File.read("#{@dir}/page.html") + probe)
+    dom = browser('--dump-dom', '--window-size=375,800', '--hide-scrollbars', url: "file://#{@dir}/phone.html")
+    window_width, page_width, text_width, key_rows, all_rows = JSON.parse(dom[%r{<title>(.*?)</title>}, 1])
+    expect([window_width, page_width]).to eq([375, 375])
+    expect(text_width).to be > 300
+    expect(key_rows).to be_between(1, all_rows - 1)
+  end
+
   it 'renders in a browser with a lane, state bands, markers and a row per event', :extended do
     dom = browser('--dump-dom')
-    expect(dom).to include('<title>Timeline</title>', 'class="band nonprimary"', '<h2>NoPrimaryReachable</h2>')
+    expect(dom).to include('<title>Timeline</title>', 'class="band nonprimary"', '<h2>Final state: NoPrimaryReachable</h2>')
     markers = dom.scan(/<a href="#e(\d+)" class="marker/).flatten
     expect(markers).not_to be_empty
     expect(markers - dom.scan(/<tr id="e(\d+)"/).flatten).to eq([])

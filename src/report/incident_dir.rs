@@ -1,6 +1,7 @@
 //! Stores incident reports on disk: one directory per report, with limits on their number and total size.
 
 use std::fs;
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -26,7 +27,8 @@ pub fn create_report_dir(parent: &Path) -> Result<PathBuf> {
         created.with_context(|| format!("could not create {}", parent.display()))?;
     }
     if free_disk_bytes(parent).is_some_and(|free| free < MIN_FREE_BYTES) {
-        bail!("less than {} MiB are free in {}; not writing a report there", MIN_FREE_BYTES >> 20, parent.display());
+        let message = format!("less than {} MiB are free in {}", MIN_FREE_BYTES >> 20, parent.display());
+        return Err(io::Error::new(io::ErrorKind::StorageFull, message).into());
     }
     let now = Timestamp::from(SystemTime::now()).to_string().replace(['-', ':'], "").replace(' ', "T");
     let id = random_uuid()?.to_string();

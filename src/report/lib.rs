@@ -20,7 +20,6 @@ pub mod output;
 pub mod pre_bootstrap_recorder;
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -29,23 +28,26 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
 use diagnostics::diagnosis::{Diagnosis, diagnose};
-use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
+use diagnostics::timeline::{
+    BRIEF_OUTAGE_COUNT, LiveServerState, LiveServerStatus, LogSource, LogSourceKind, Timeline, TimelineContext,
+};
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::agent_api::observer::MemberObserver;
 use host::config::MemberConfig;
+use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
 use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};
-use self::output::{IncidentSummary, render_connectivity_matrix, timeline_heading};
+use self::output::{IncidentSummary, render_connectivity_matrix};
 
 /// A member's clock skew is mentioned in the report only if it exceeds this.
 const MAX_CLOCK_SKEW_MS: u64 = 2000;
-/// Size limit for the report summary. An errand prints it, and BOSH keeps at most 1 MB of errand output.
-const MAX_SUMMARY_BYTES: usize = 600 * 1024;
+/// A live observation describes the end of the report's time range only if it is at most this much later.
+const MAX_OBSERVATION_DELAY_MS: u64 = 5000;
 /// Report files that stay unpacked next to the bundle, so that they can be read directly.
 pub const UNPACKED_FILES: [&str; 2] = ["report.txt", "timeline.html"];
 
@@ -69,6 +71,12 @@ pub struct CollectedReportData {
     peers: Vec<PeerStatus>,
     missing: BTreeMap<String, Vec<String>>,
     collected_at: Timestamp,
+}
+
+/// The short forms of a report's analysis, for standard output. Secrets are masked.
+pub struct BriefAnalysis {
+    pub text: String,
+    pub json: Value,
 }
 
 impl IncidentReporter<'_> {
@@ -127,8 +135,8 @@ impl IncidentReporter<'_> {
     }
 
     /// Diagnoses the cluster, and writes the summary, diagnosis, connectivity matrix, timeline and list of missing
-    /// data. Returns the summary.
-    pub fn write_analysis(&self, collected: &CollectedReportData) -> Result<String> {
+    /// data.
+    pub fn write_analysis(&self, collected: &CollectedReportData) -> Result<BriefAnalysis> {
         let dir = &collected.dir;
         let diagnosis = diagnose(self.cluster, &collected.peers);
         let write = |name: &str, text: &str| {
@@ -152,44 +160,24 @@ impl IncidentReporter<'_> {
         let timeline = self.build_timeline(collected, diagnosis.clone());
         write("timeline.txt", &timeline.render_text())?;
         write("timeline.html", &timeline.render_html())?;
-        let summary = self.render_summary(collected, &diagnosis, &matrix, &missing, &timeline.render_events_text());
-        write("report.txt", &summary)?;
-        Ok(summary)
-    }
-
-    fn render_summary(
-        &self,
-        collected: &CollectedReportData,
-        diagnosis: &Diagnosis,
-        connectivity_matrix: &str,
-        gaps: &str,
-        timeline: &str,
-    ) -> String {
-        let mut out = IncidentSummary {
+        let summary = IncidentSummary {
             cluster: &self.cluster.name,
             requested_at: collected.collected_at,
             requested_by: &self.requested_by,
             window: (self.scope.from, self.scope.to),
+            outages: &timeline.render_summary_text(usize::MAX),
             peers: &collected.peers,
-            diagnosis,
-            connectivity_matrix,
-            gaps,
+            diagnosis: &diagnosis,
+            connectivity_matrix: &matrix,
+            gaps: &missing,
+        };
+        write("report.txt", &self.masker.mask_text(&format!("{summary}Events\n{}", timeline.render_events_text())))?;
+        let mut text = timeline.render_summary_text(BRIEF_OUTAGE_COUNT) + "\n";
+        text += &wrap_indented("", &format!("Current state: {}: {}.", diagnosis.code, diagnosis.finding));
+        if !timeline.notes.is_empty() {
+            text += &format!("\nNotes on missing data or clock skew: {} (see report.txt).", timeline.notes.len());
         }
-        .to_string();
-        let events: Vec<&str> = timeline.lines().collect();
-        let room = MAX_SUMMARY_BYTES.saturating_sub(out.len());
-        let mut size = 0;
-        let last = events.iter().rev().take_while(|line| {
-            size += line.len() + 1;
-            size < room
-        });
-        let shown = last.count();
-        let cut = events.len() - shown;
-        let _ = writeln!(out, "{}", timeline_heading(cut));
-        for line in events.get(cut..).unwrap_or_default() {
-            let _ = writeln!(out, "{line}");
-        }
-        self.masker.mask_text(&out)
+        Ok(BriefAnalysis { text: self.masker.mask_text(&text), json: self.masker.mask_json(timeline.summary_json()) })
     }
 
     fn build_timeline(&self, collected: &CollectedReportData, diagnosis: Diagnosis) -> Timeline {
@@ -207,6 +195,7 @@ impl IncidentReporter<'_> {
                 }
             }
         }
+        let is_within_range = |live: &LiveServerStatus| live.at.millis_since(self.scope.to) <= MAX_OBSERVATION_DELAY_MS;
         Timeline::from_sources(
             &sources,
             TimelineContext {
@@ -216,6 +205,7 @@ impl IncidentReporter<'_> {
                 to: Some(self.scope.to),
                 notes: collected.caveats(),
                 diagnosis: Some(diagnosis),
+                live: collected.peers.iter().filter_map(live_server_status).filter(is_within_range).collect(),
             },
         )
     }
@@ -246,6 +236,18 @@ impl CollectedReportData {
             notes.iter().map(|n| format!("{n}\n")).collect()
         }
     }
+}
+
+fn live_server_status(peer: &PeerStatus) -> Option<LiveServerStatus> {
+    let observation = peer.observation()?;
+    let state = match &observation.wsrep {
+        Some(wsrep) if wsrep.is_primary() && wsrep.local_state.has_complete_state() => {
+            LiveServerState::Serving { component_size: wsrep.cluster_size }
+        }
+        _ if observation.process.as_ref().is_some_and(|process| !process.is_offline_run) => LiveServerState::NotServing,
+        _ => LiveServerState::NotRunning,
+    };
+    Some(LiveServerStatus { member: peer.member.name.clone(), at: Timestamp::parse(&observation.observed_at)?, state })
 }
 
 /// Returns `(member name, gcomm UUID)` pairs from the members' saved views and live wsrep status.
@@ -302,7 +304,10 @@ mod tests {
             missing,
             collected_at: timestamp,
         };
-        let summary = report.write_analysis(&collected).unwrap();
+        let brief = report.write_analysis(&collected).unwrap();
+        assert!(brief.text.lines().count() < 10 && brief.text.contains("NoPrimaryReachable"), "{}", brief.text);
+        assert_eq!(brief.json["diagnosis"]["code"], "NoPrimaryReachable");
+        let summary = fs::read_to_string(dir.path().join("report.txt")).unwrap();
         for fragment in [
             "mysql/2: files from the agent: timed out",
             "the clock of mysql/0 is about 60 s ahead",

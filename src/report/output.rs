@@ -17,6 +17,8 @@ pub struct IncidentSummary<'a> {
     pub requested_by: &'a str,
     /// Start and end of the time range that the report covers.
     pub window: (Timestamp, Timestamp),
+    /// The rendered outage summary, which opens the report.
+    pub outages: &'a str,
     pub peers: &'a [PeerStatus],
     pub diagnosis: &'a Diagnosis,
     /// Output of [`render_connectivity_matrix`].
@@ -32,6 +34,7 @@ impl fmt::Display for IncidentSummary<'_> {
             requested_at,
             requested_by,
             window: (from, to),
+            outages,
             peers,
             diagnosis,
             connectivity_matrix,
@@ -39,6 +42,7 @@ impl fmt::Display for IncidentSummary<'_> {
         } = self;
         writeln!(f, "Incident report of cluster {cluster}, {requested_at} UTC")?;
         writeln!(f, "{}\n", wrap_indented("", &format!("requested by {requested_by}; window {from} to {to} UTC")))?;
+        writeln!(f, "{outages}\nCurrent state")?;
         writeln!(f, "{}\n\n{diagnosis}\n", member_table::render_member_table(peers))?;
         let backups: String = backup_summary::render_backup_section(peers, diagnosis.code)
             .iter()
@@ -50,15 +54,6 @@ impl fmt::Display for IncidentSummary<'_> {
         writeln!(f, "Connectivity\n{connectivity_matrix}")?;
         let missing: String = gaps.lines().map(|line| wrap_indented("", line) + "\n").collect();
         writeln!(f, "Missing data\n{missing}")
-    }
-}
-
-/// Returns the heading of the summary's timeline section, which notes how many leading lines were omitted.
-pub fn timeline_heading(omitted_lines: usize) -> String {
-    if omitted_lines > 0 {
-        format!("Timeline (its first {omitted_lines} lines are in timeline.txt)")
-    } else {
-        "Timeline".into()
     }
 }
 

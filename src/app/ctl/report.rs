@@ -1,6 +1,7 @@
 //! `galera-ctl report`: collects an incident report from all reachable members.
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -12,6 +13,7 @@ use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::cluster_topology::Member;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::TimeWindowArgs;
 use report::member::{MAX_MEMBER_REPORT_BYTES, ReportWindowAndLimit, SecretMasker};
@@ -19,6 +21,8 @@ use report::{IncidentReporter, UNPACKED_FILES, incident_dir};
 
 /// Timeout for downloading one member's part of the report.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
+/// The directory whose contents `bosh logs` downloads.
+const BOSH_LOGS_DIR: &str = "/var/vcap/sys/log";
 
 /// Options of `galera-ctl report`.
 #[derive(Debug, Clone, Args)]
@@ -81,27 +85,76 @@ impl ReportArgs {
             local_member: Some(config),
             masker: SecretMasker::from_secrets(config.agents.passwords()),
         };
-        let parent = self.directory.clone().unwrap_or_else(|| config.paths.state_dir.join("reports"));
-        let dir = incident_dir::create_report_dir(&parent)?;
-        eprintln!("collecting from {} members, {from} to {to} UTC ...", members.len());
-        let collected = report.collect_into(&dir, client.poll_members(&members))?;
-        let summary = report.write_analysis(&collected)?;
+        // `bosh logs` fetches the log directory. A standalone server has none.
+        let (log_dir, state_dir) = (&config.paths.log_dir, &config.paths.state_dir);
+        let default_dir = if log_dir.is_dir() { log_dir } else { state_dir };
+        let parent = self.directory.clone().unwrap_or_else(|| default_dir.join("reports"));
+        let with_hint = |error| suggest_other_directory(error, &parent, state_dir);
+        let dir = incident_dir::create_report_dir(&parent).map_err(with_hint)?;
+        eprintln!("Collecting from {} members, {from} to {to} UTC ...", members.len());
+        let collected = report.collect_into(&dir, client.poll_members(&members)).map_err(with_hint)?;
+        let analysis = report.write_analysis(&collected).map_err(with_hint)?;
         let bundle = incident_dir::pack_bundle_and_delete_originals(&dir, &UNPACKED_FILES);
         let bundle = bundle
             .with_context(|| format!("could not pack the report; the collected files remain in {}", dir.display()))?;
         incident_dir::restrict_access_and_prune_old_reports(&dir)?;
         if self.json {
-            let (bundle, html) = (bundle.to_string_lossy(), dir.join("timeline.html"));
-            let document = serde_json::json!({ "summary": summary, "report": bundle, "html": html.to_string_lossy() });
-            print_line!("{document:#}");
-            return Ok(ProgramExit::Done);
+            let output = json!({ "summary": analysis.json, "directory": dir, "bundle": bundle });
+            print_line!("{}", serde_json::to_string_pretty(&output)?);
+        } else {
+            print_line!("{}\n\n{}", analysis.text.trim_end(), describe_location(&dir, &config.instance));
         }
-        print_line!("{summary}\nFull report:\n  {}\nTimeline:\n  {}/timeline.html", bundle.display(), dir.display());
         Ok(ProgramExit::Done)
     }
+}
+
+/// Lists the files of the report in `dir`, and the command that downloads them if `bosh logs` can reach them.
+fn describe_location(dir: &Path, instance: &str) -> String {
+    let files =
+        ["timeline.html", "report.txt", "bundle.tar.gz"].map(|name| format!("\n  {}", dir.join(name).display()));
+    let download = dir
+        .strip_prefix(BOSH_LOGS_DIR)
+        .map(|relative| format!("\nTo download it:\n  bosh logs {instance} --only '{}/*'", relative.display()));
+    format!("The report is saved in:{}{}", files.concat(), download.unwrap_or_default())
+}
+
+/// Adds a hint to `error` if it was caused by a full disk.
+fn suggest_other_directory(error: anyhow::Error, parent: &Path, state_dir: &Path) -> anyhow::Error {
+    let is_full = |cause: &io::Error| cause.kind() == io::ErrorKind::StorageFull;
+    if !error.chain().any(|cause| cause.downcast_ref().is_some_and(is_full)) {
+        return error;
+    }
+    let example = if parent.starts_with(state_dir) {
+        String::new()
+    } else {
+        format!(", for example --directory {}", state_dir.join("reports").display())
+    };
+    anyhow::anyhow!("could not save the report: {error:#}. Use --directory to save it on another disk{example}")
 }
 
 /// Extends the window's end by a minute, to include the newest log lines of a member whose clock is ahead.
 fn add_clock_skew_margin(to: Timestamp) -> Timestamp {
     Timestamp(to.0.saturating_add(60_000))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn download_command_is_shown_only_if_bosh_logs_reaches_the_report() {
+        let text = describe_location(Path::new("/var/vcap/sys/log/mariadb/reports/x"), "mysql/1");
+        assert!(text.ends_with("bosh logs mysql/1 --only 'mariadb/reports/x/*'"), "{text}");
+        assert!(!describe_location(Path::new("/var/vcap/store/x"), "mysql/1").contains("bosh logs"));
+    }
+
+    #[test]
+    fn full_disk_suggests_another_directory() {
+        let message = |kind: io::ErrorKind| {
+            let error = anyhow::Error::from(io::Error::from(kind)).context("could not write");
+            suggest_other_directory(error, Path::new("/log/reports"), Path::new("/store")).to_string()
+        };
+        assert!(message(io::ErrorKind::StorageFull).ends_with("for example --directory /store/reports"));
+        assert_eq!(message(io::ErrorKind::PermissionDenied), "could not write");
+    }
 }

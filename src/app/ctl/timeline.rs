@@ -11,7 +11,6 @@ use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext}
 use flate2::read::MultiGzDecoder;
 use host::files::{read_tail, write_atomically};
 use protocol::exit_codes::ProgramExit;
-use serde_json::{Value, json};
 
 use super::TimeWindowArgs;
 
@@ -29,11 +28,14 @@ pub struct TimelineArgs {
     /// Also write the timeline to this file as an HTML page with a chart
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    #[command(flatten)]
-    window: TimeWindowArgs,
-    /// Print the events as one JSON document
+    /// List every outage and event, not only the longest outages and the last key events
+    #[arg(long)]
+    all: bool,
+    /// Print the summary, the states and all events as one JSON document
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    window: TimeWindowArgs,
 }
 
 impl TimelineArgs {
@@ -50,13 +52,19 @@ impl TimelineArgs {
         let (from, to) = self.window.explicit_bounds();
         let timeline = Timeline::from_sources(&sources, TimelineContext { from, to, ..TimelineContext::default() });
         if timeline.is_empty() {
-            bail!("{}: no error log or journal has events in this time window", self.folder.display());
+            let reason = match (sources.is_empty(), from.or(to)) {
+                (true, _) => "found no error log or journal; file names must end in .log, .err, .txt or .jsonl",
+                (false, Some(_)) => "no error log or journal has events in this time window",
+                (false, None) => "no line has both a known timestamp format and a MariaDB or Galera event",
+            };
+            bail!("{}: {reason}", self.folder.display());
         }
-        if self.json {
-            host::print_line!("{:#}", timeline_to_json(&timeline));
-        } else {
-            host::print_line!("{}", timeline.render_text().trim_end());
-        }
+        let output = match (self.json, self.all) {
+            (true, _) => serde_json::to_string_pretty(&timeline.to_json())?,
+            (false, true) => timeline.render_text(),
+            (false, false) => timeline.render_brief_text(),
+        };
+        host::print_line!("{}", output.trim_end());
         if let Some(path) = &self.html {
             if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
                 bail!("{} exists and is not a regular file; choose another name", path.display());
@@ -65,18 +73,6 @@ impl TimelineArgs {
         }
         Ok(ProgramExit::Done)
     }
-}
-
-fn timeline_to_json(timeline: &Timeline) -> Value {
-    let events = timeline.events.iter().map(|event| {
-        json!({
-            "time": event.at.to_rfc3339(),
-            "member": timeline.lanes.get(event.lane),
-            "kind": event.kind.label(),
-            "text": event.text,
-        })
-    });
-    json!({ "members": timeline.lanes, "events": events.collect::<Vec<_>>(), "notes": timeline.notes })
 }
 
 fn collect_sources(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<LogSource>) -> Result<()> {
@@ -113,7 +109,9 @@ fn load_source(path: &Path, root: &Path) -> Result<Option<LogSource>> {
     let text =
         read_log_file(path, name.ends_with(".gz")).with_context(|| format!("could not read {}", path.display()))?;
     let file = path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
-    let folder = path.parent().filter(|parent| *parent != root).and_then(Path::file_name);
+    // In an archive from `bosh logs`, the log is in the job's directory, below the member's.
+    let folders = path.ancestors().skip(1).take_while(|parent| *parent != root);
+    let folder = folders.filter_map(Path::file_name).find(|folder| *folder != "mariadb");
     let stem = plain.split('.').next().unwrap_or(plain);
     let member = folder.map_or_else(|| stem.to_owned(), |folder| folder.to_string_lossy().into_owned());
     let kind = if journal { LogSourceKind::Journal } else { LogSourceKind::ErrorLog };
@@ -136,12 +134,12 @@ mod tests {
     #[test]
     fn members_come_from_directory_or_file_names_and_symlinks_are_skipped() {
         let dir = tempfile::tempdir().unwrap();
-        fs::create_dir(dir.path().join("mysql-1")).unwrap();
+        fs::create_dir_all(dir.path().join("mysql-1/mariadb")).unwrap();
         for name in [
             "a.err.log",
             "b.log.1",
             "mysql-1/journal.jsonl",
-            "mysql-1/mariadb.err.log",
+            "mysql-1/mariadb/mariadb.err.log",
             "mysql-1/galera-start.log",
             "x.png",
         ] {
@@ -158,7 +156,7 @@ mod tests {
                 ("a", "a.err.log"),
                 ("b", "b.log.1"),
                 ("mysql-1", "mysql-1/journal.jsonl"),
-                ("mysql-1", "mysql-1/mariadb.err.log")
+                ("mysql-1", "mysql-1/mariadb/mariadb.err.log")
             ]
         );
     }

@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 
 use super::assets::{SCRIPT, STYLE};
 use super::captions::{NO_EVENTS, timeline_subtitle, timeline_title};
-use super::svg::marker_shape;
+use super::summary::{outage_rows, outage_title};
+use super::svg::{NARROW_CHART, SVG_PATTERN_DEFS, WIDE_CHART, marker_shape};
 use super::{Timeline, TimelineEvent, TimelineEventKind};
 
 /// Maximum number of events in the HTML table. The text form lists all of them.
@@ -17,12 +18,20 @@ impl Timeline {
         let title = timeline_title(&escape_html(&self.cluster));
         let mut page = format!(
             "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
-             content=\"width=device-width\">\n\
+             content=\"width=device-width, initial-scale=1\">\n\
              <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; \
              script-src 'unsafe-inline'\">\n\
              <title>{title}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n<header>\n<h1>{title}</h1>\n<p \
              class=\"window\">{}</p>\n</header>\n",
             self.time_range_caption()
+        );
+        self.write_summary(&mut page);
+        let (wide, narrow) = (self.render_svg(&WIDE_CHART), self.render_svg(&NARROW_CHART));
+        let _ = write!(
+            page,
+            "<section>\n<h2>Timeline</h2>\n{SVG_PATTERN_DEFS}<div class=\"chart wide\">\n{wide}</div>\n<div \
+             class=\"chart narrow\">\n{narrow}</div>\n{}</section>\n",
+            render_legend()
         );
         self.write_diagnosis(&mut page);
         if !self.notes.is_empty() {
@@ -32,26 +41,36 @@ impl Timeline {
             }
             page.push_str("</ul>\n</section>\n");
         }
-        page.push_str("<section>\n<h2>Member states</h2>\n<div class=\"chart\">\n");
-        page.push_str(&self.render_svg());
-        let _ = write!(page, "</div>\n{}</section>\n", render_legend());
         self.write_table(&mut page);
         let _ = write!(page, "<script>\n{SCRIPT}</script>\n</body>\n</html>\n");
         page
     }
 
     fn time_range_caption(&self) -> String {
-        match (self.events.first(), self.events.last()) {
-            (Some(first), Some(last)) => timeline_subtitle(first.at, last.at, self.lanes.len(), self.events.len()),
-            _ => NO_EVENTS.to_owned(),
+        match self.span() {
+            Some((from, to)) => timeline_subtitle(from, to, self.lanes.len(), self.events.len()),
+            None => NO_EVENTS.to_owned(),
         }
+    }
+
+    fn write_summary(&self, page: &mut String) {
+        let class = if self.outages.is_empty() { "summary" } else { "summary outage" };
+        let _ = writeln!(page, "<section class=\"{class}\">\n<h2>{}</h2>", escape_html(&self.headline()));
+        for (number, outage) in (1..).zip(&self.outages) {
+            let _ = writeln!(page, "<h3>{}</h3>\n<dl>", escape_html(&outage_title(number, outage)));
+            for (label, text) in outage_rows(outage) {
+                let _ = writeln!(page, "<dt>{label}</dt><dd>{}</dd>", escape_html(&text));
+            }
+            page.push_str("</dl>\n");
+        }
+        let _ = writeln!(page, "<p class=\"small\">{}</p>\n</section>", escape_html(&self.summary_limits()));
     }
 
     fn write_diagnosis(&self, page: &mut String) {
         let Some(diagnosis) = &self.diagnosis else { return };
         let _ = write!(
             page,
-            "<section class=\"diagnosis\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">{}. Confidence: \
+            "<section class=\"diagnosis\">\n<h2>Final state: {}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">{}. Confidence: \
              {}.</p>\n",
             diagnosis.code,
             escape_html(&diagnosis.finding.to_string()),
@@ -77,7 +96,14 @@ impl Timeline {
     }
 
     fn write_table(&self, page: &mut String) {
-        page.push_str("<section>\n<h2>Events</h2>\n<table class=\"events\">\n<thead><tr><th>Time</th><th>Member</th><th></th><th>What happened</th></tr></thead>\n<tbody>\n");
+        let _ = writeln!(
+            page,
+            "<section>\n<h2>Events</h2>\n<input type=\"checkbox\" id=\"all\"> <label for=\"all\">Show all {} \
+             events, not only the {} key events</label>",
+            self.events.len(),
+            self.events.iter().filter(|event| event.is_key).count()
+        );
+        page.push_str("<table class=\"events\">\n<thead><tr><th>Time</th><th>Member</th><th></th><th>What happened</th></tr></thead>\n<tbody>\n");
         let mut day = String::new();
         for (index, event) in self.events.iter().enumerate().take(MAX_TABLE_ROWS) {
             let when = event.at.to_string();
@@ -97,6 +123,7 @@ impl Timeline {
 
     fn write_row(&self, page: &mut String, index: usize, event: &TimelineEvent) {
         let class = event.kind.label().replace(' ', "-");
+        let detail = if event.is_key { "" } else { " detail" };
         let clock = event.at.to_rfc3339();
         let shown = clock.get(11..19).unwrap_or_default();
         let marker = format!(
@@ -105,7 +132,7 @@ impl Timeline {
         );
         let _ = write!(
             page,
-            "<tr id=\"e{index}\" class=\"{class}\"><td class=\"clock\"><time \
+            "<tr id=\"e{index}\" class=\"{class}{detail}\"><td class=\"clock\"><time \
              datetime=\"{clock}\">{shown}</time></td><td class=\"lane\">{}</td><td>{marker}</td><td>",
             escape_html(self.lane_name(event.lane))
         );
@@ -127,11 +154,13 @@ impl Timeline {
 fn render_legend() -> String {
     let mut out = String::from("<p class=\"legend\">");
     for (class, label) in [
-        ("primary", "primary component"),
+        ("primary", "accepts writes"),
+        ("refused", "no writes"),
         ("nonprimary", "no quorum"),
-        ("starting", "starting"),
+        ("starting", "starting, joining or stopping"),
         ("recovering", "recovering position"),
         ("down", "down"),
+        ("unknown", "unknown"),
     ] {
         let _ = write!(
             out,
@@ -151,11 +180,11 @@ fn render_legend() -> String {
         let label = kind.label();
         let _ = write!(
             out,
-            "<span><svg class=\"key marker {label}\" viewBox=\"-7 -7 14 14\">{}</svg>{label}</span>",
+            "<span class=\"wide\"><svg class=\"key marker {label}\" viewBox=\"-7 -7 14 14\">{}</svg>{label}</span>",
             marker_shape(kind, 0.0, 0.0)
         );
     }
-    out.push_str("<span>Gray gaps are shortened idle periods. Each marker links to its event.</span></p>\n");
+    out.push_str("<span>Dashed gaps are shortened idle periods.</span><span class=\"wide\">Each marker links to its event.</span></p>\n");
     out
 }
 

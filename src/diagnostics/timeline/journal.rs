@@ -1,10 +1,9 @@
 //! Parses the supervisor's and agent's JSON journals into timeline events. `journal_text` provides the descriptions.
 
-use galera::log_events::ErrorLogEvent;
 use galera::timestamp::Timestamp;
 use serde_json::Value;
 
-use super::journal_text::{describe_journal_event, json_value_to_text};
+use super::journal_text::describe_journal_event;
 use super::{LogSource, SupportingLogLine, TimelineEvent, TimelineEventKind};
 
 /// Parses all events of a journal. Malformed lines are skipped, because a crash may have truncated the last one.
@@ -23,28 +22,29 @@ pub fn parse_journal_line(line: &str) -> Option<TimelineEvent> {
     let entry: Value = serde_json::from_str(line).ok()?;
     let at = Timestamp::parse(entry.get("at")?.as_str()?)?;
     let (event, details) = (entry.get("event")?.as_str()?, entry.get("details").unwrap_or(&Value::Null));
-    let (kind, log_event) = classify_journal_event(event, details);
+    let kind = classify_journal_event(event, details);
+    // The error log has the starts, stops and views, and these decisions are only steps on the way to them.
+    let is_step = matches!(event, "start.decided" | "fence.granted" | "fence.released" | "mariadbd.stopping");
+    let is_key = matches!(kind, TimelineEventKind::Crash | TimelineEventKind::Problem | TimelineEventKind::Diagnosis)
+        || (kind == TimelineEventKind::Decision && !is_step);
     Some(TimelineEvent {
         at,
         lane: 0,
         kind,
         text: describe_journal_event(event, details),
         evidence: Vec::new(),
-        log_event,
+        is_key,
     })
 }
 
-fn classify_journal_event(event: &str, details: &Value) -> (TimelineEventKind, Option<ErrorLogEvent>) {
+fn classify_journal_event(event: &str, details: &Value) -> TimelineEventKind {
     match event {
-        "mariadbd.started" => (TimelineEventKind::Start, Some(ErrorLogEvent::ServerStarted(None))),
-        "mariadbd.crashed" => {
-            (TimelineEventKind::Crash, Some(ErrorLogEvent::Crashed(json_value_to_text(details.get("status")))))
+        "mariadbd.started" => TimelineEventKind::Start,
+        "mariadbd.crashed" => TimelineEventKind::Crash,
+        "mariadbd.stopped" => TimelineEventKind::Stop,
+        "view.changed" => {
+            TimelineEventKind::View { primary: details.get("primary").and_then(Value::as_bool).unwrap_or_default() }
         }
-        "mariadbd.stopped" => (TimelineEventKind::Stop, Some(ErrorLogEvent::Stopped)),
-        "view.changed" => (
-            TimelineEventKind::View { primary: details.get("primary").and_then(Value::as_bool).unwrap_or_default() },
-            None,
-        ),
         "start.decided"
         | "mariadbd.stopping"
         | "maintenance.on"
@@ -58,12 +58,19 @@ fn classify_journal_event(event: &str, details: &Value) -> (TimelineEventKind, O
         | "auto_bootstrap.finished"
         | "data.abandoned"
         | "data.restored"
-        | "session.killed" => (TimelineEventKind::Decision, None),
+        | "session.killed" => TimelineEventKind::Decision,
         "mariadbd.left_running" | "maintenance.expired" | "fence.expired" | "bootstrap.manual" => {
-            (TimelineEventKind::Problem, None)
+            TimelineEventKind::Problem
         }
-        "diagnosis.changed" => (TimelineEventKind::Diagnosis, None),
-        _ => (TimelineEventKind::Note, None),
+        "diagnosis.changed" => TimelineEventKind::Diagnosis,
+        _ => TimelineEventKind::Note,
+    }
+}
+
+impl SupportingLogLine {
+    /// Creates the evidence for line `number` of `file`, truncating the text to 400 characters.
+    fn new(file: &str, number: usize, text: &str) -> SupportingLogLine {
+        SupportingLogLine { location: format!("{file}:{number}"), text: text.chars().take(400).collect() }
     }
 }
 

@@ -20,11 +20,21 @@ use protocol::types::process_and_crashes::{CrashStats, ServerProcess};
 
 use super::ParsedErrorLog;
 use super::member_names::MemberNameIndex;
-use crate::diagnosis::{Diagnosis, MemberFinding, WarningCode, diagnose};
+use super::state_intervals::{MariadbdIntervalState, MemberHistory};
+use crate::diagnosis::{
+    ClusterCode, ClusterFinding, ClusterShutdownKind, Diagnosis, MemberFinding, WarningCode, diagnose,
+};
+
+/// Limits the effect of a corrupt component size in a log.
+const MAX_INFERRED_MEMBERS: usize = 16;
+/// Stands in for a position that was rotated out of the log. The diagnosis takes a missing state UUID for a fault.
+const PLACEHOLDER_POSITION: &str = "00000000-0000-0000-0000-000000000001:0";
 
 /// State of a member's `mariadbd` at the end of its error log.
 #[derive(Default)]
 struct FinalLogState {
+    /// False if the log contains no start, stop or component.
+    is_known: bool,
     is_running: bool,
     is_sql_open: bool,
     is_synced: bool,
@@ -37,53 +47,91 @@ struct FinalLogState {
     connected_position: Option<String>,
 }
 
-/// Diagnoses the cluster as of the end of the logs. Returns `None` if no log contains a `mariadbd` start.
+/// Diagnoses the cluster as of the end of the logs, which must be in chronological order. Returns `None` if no log
+/// shows the state of its server.
 pub(super) fn diagnose_from_logs(
     logs: &[ParsedErrorLog],
     names: &MemberNameIndex,
+    histories: &BTreeMap<&str, &MemberHistory>,
     expected: Option<&ClusterTopology>,
 ) -> Option<Diagnosis> {
-    let newest = newest_log_per_member(logs, names);
-    newest
-        .values()
-        .any(|log| log.events.iter().any(|e| matches!(e.event, ErrorLogEvent::ServerStarted(_))))
-        .then_some(())?;
-    let cluster = expected.cloned().unwrap_or_else(|| infer_cluster(&newest, names));
-    let peer = |member: &Member| match newest.get(&member.name) {
-        Some(log) => PeerStatus::from_observation(member, observation_from_log(member, &cluster, log, names)),
-        None => PeerStatus::from_poll_result(member, PollResult::NoResponse("no log is available".to_owned())),
+    let mut by_member: BTreeMap<String, Vec<&ParsedErrorLog>> = BTreeMap::new();
+    for log in logs {
+        by_member.entry(names.lane_for_source(log.source)).or_default().push(log);
+    }
+    let mut ends: BTreeMap<&str, FinalLogState> = BTreeMap::new();
+    for (name, logs) in &by_member {
+        let Some(history) = histories.get(name.as_str()).filter(|history| !history.is_log_stale) else { continue };
+        let mut end = FinalLogState::from_events(logs.iter().flat_map(|log| &log.events), names);
+        // Only the journal records a SIGKILL.
+        let last_state = history.intervals.last().map(|interval| interval.state);
+        if end.is_running && matches!(last_state, Some(MariadbdIntervalState::Down | MariadbdIntervalState::Crashed)) {
+            end = FinalLogState::exited(end.position, false);
+        }
+        ends.extend(end.is_known.then_some((name.as_str(), end)));
+    }
+    if ends.is_empty() {
+        return None;
+    }
+    fill_in_rotated_details(&mut ends);
+    let cluster = expected.cloned().unwrap_or_else(|| infer_cluster(&by_member, names));
+    let peer = |member: &Member| {
+        let newest_log = by_member.get(&member.name).and_then(|logs| logs.last());
+        match ends.get(member.name.as_str()).zip(newest_log) {
+            Some((end, log)) => PeerStatus::from_observation(member, observation_from_log(member, &cluster, log, end)),
+            None => PeerStatus::from_poll_result(member, PollResult::NoResponse("no log shows its state".to_owned())),
+        }
     };
     let peers: Vec<PeerStatus> = cluster.members.iter().map(peer).collect();
     let mut diagnosis = diagnose(&cluster, &peers);
     // An error log does not show whether the supervisor was running.
     diagnosis.warnings.retain(|w| w.code() != WarningCode::SupervisorNotRunning);
-    for member in diagnosis.members.iter_mut().filter(|m| !newest.contains_key(&m.name)) {
+    for member in diagnosis.members.iter_mut().filter(|m| !ends.contains_key(m.name.as_str())) {
         member.finding = MemberFinding::AgentUnreachableNoLog;
+    }
+    // The rules recognize a clean shutdown by the position in `grastate.dat`, which a log need not contain.
+    if let ClusterFinding::AllDown { shutdown_kind, .. } = &mut diagnosis.finding {
+        (*shutdown_kind, diagnosis.code) = match ends.values().filter(|end| end.stopped_cleanly).count() {
+            0 => (ClusterShutdownKind::Crashed, ClusterCode::AllDownCrashed),
+            clean if clean == ends.len() => (ClusterShutdownKind::Clean, ClusterCode::AllDownClean),
+            _ => (ClusterShutdownKind::Mixed, ClusterCode::AllDownMixed),
+        };
     }
     Some(diagnosis)
 }
 
-/// Picks the log with the latest last event for each member, which skips rotated logs.
-fn newest_log_per_member<'a>(
-    logs: &'a [ParsedErrorLog<'a>],
-    names: &MemberNameIndex,
-) -> BTreeMap<String, &'a ParsedErrorLog<'a>> {
-    let mut newest: BTreeMap<String, &ParsedErrorLog> = BTreeMap::new();
-    for log in logs {
-        let end = |candidate: &ParsedErrorLog| candidate.events.last().map(|e| e.timestamp);
-        let lane = names.lane_for_source(log.source);
-        if newest.get(&lane).is_none_or(|known| end(known) < end(log)) {
-            newest.insert(lane, log);
+/// Keeps details that are missing from the logs of primary members from being diagnosed as a nil state UUID or a split
+/// brain.
+fn fill_in_rotated_details(ends: &mut BTreeMap<&str, FinalLogState>) {
+    let is_primary = |end: &FinalLogState| matches!(end.component, Some((true, _)));
+    let primaries = || ends.iter().filter(|(_, end)| is_primary(end));
+    let names: Vec<String> = primaries().map(|(name, _)| (*name).to_owned()).collect();
+    let position = primaries().find_map(|(_, end)| end.connected_position.clone());
+    for end in ends.values_mut().filter(|end| is_primary(end)) {
+        if end.connected_position.is_none() {
+            end.connected_position = Some(position.clone().unwrap_or_else(|| PLACEHOLDER_POSITION.to_owned()));
+        }
+        if !end.view.0.iter().any(|member| names.contains(member)) {
+            end.view.0.clone_from(&names);
         }
     }
-    newest
 }
 
 /// Infers the member list from the members that wrote the logs and the peer addresses that appear in them.
-fn infer_cluster(newest: &BTreeMap<String, &ParsedErrorLog>, names: &MemberNameIndex) -> ClusterTopology {
-    let mut addresses: BTreeMap<String, String> = newest.keys().map(|name| (name.clone(), String::new())).collect();
-    for address in newest.values().flat_map(|log| log.identities.address_by_id.values()) {
+fn infer_cluster(logs: &BTreeMap<String, Vec<&ParsedErrorLog>>, names: &MemberNameIndex) -> ClusterTopology {
+    let mut addresses: BTreeMap<String, String> = logs.keys().map(|name| (name.clone(), String::new())).collect();
+    for address in logs.values().filter_map(|logs| logs.last()).flat_map(|log| log.identities.address_by_id.values()) {
         addresses.insert(names.name_for_address(address).to_owned(), address.clone());
+    }
+    // The last primary component can have more members than the logs name.
+    let entries = logs.values().flatten().flat_map(|log| &log.events);
+    let primary_sizes = entries.filter_map(|entry| match entry.event {
+        ErrorLogEvent::Component { is_primary: true, member_count } => Some((entry.timestamp, member_count)),
+        _ => None,
+    });
+    let last_size = primary_sizes.max().and_then(|(_, size)| usize::try_from(size).ok()).unwrap_or_default();
+    for number in addresses.len()..last_size.min(MAX_INFERRED_MEMBERS) {
+        addresses.insert(format!("unnamed-{}", number + 1), String::new());
     }
     let members = addresses.into_iter().zip(0..).map(|((name, address), index)| Member {
         id: name.clone(),
@@ -100,9 +148,8 @@ fn observation_from_log(
     member: &Member,
     cluster: &ClusterTopology,
     log: &ParsedErrorLog,
-    names: &MemberNameIndex,
+    end: &FinalLogState,
 ) -> Observation {
-    let end = FinalLogState::from_events(&log.events, names);
     let wsrep = end.is_sql_open.then(|| end.to_wsrep_status(cluster)).flatten();
     let process = end.is_running.then(|| ServerProcess {
         pid: 0,
@@ -137,7 +184,7 @@ fn observation_from_log(
         process_uptime_secs: None,
         process,
         crashes: CrashStats::default(),
-        log_findings: log_markers_of_last_run(&log.source.text),
+        log_findings: log_markers_of_last_run(&log.text),
         listening_ports: ListeningPorts { galera: end.is_running, sql: end.is_sql_open, ..ListeningPorts::default() },
         sql: if end.is_sql_open {
             SqlProbe::Open { latency_ms: 0 }
@@ -176,17 +223,26 @@ fn observation_from_log(
 }
 
 impl FinalLogState {
-    fn from_events(events: &[ErrorLogEntry], names: &MemberNameIndex) -> FinalLogState {
+    fn exited(position: Option<String>, stopped_cleanly: bool) -> FinalLogState {
+        FinalLogState { is_known: true, stopped_cleanly, position, ..FinalLogState::default() }
+    }
+
+    fn from_events<'a>(events: impl Iterator<Item = &'a ErrorLogEntry>, names: &MemberNameIndex) -> FinalLogState {
         let (mut end, mut recovery) = (FinalLogState::default(), false);
         for event in events {
+            // The start of this server was rotated out of the log.
+            if !end.is_known && matches!(event.event, ErrorLogEvent::Component { .. }) {
+                (end.is_known, end.is_running, end.is_sql_open, end.is_synced) = (true, true, true, true);
+            }
             match &event.event {
                 ErrorLogEvent::PositionRecoveryStarted => recovery = true,
                 ErrorLogEvent::ServerStarted(_) if recovery => recovery = false,
                 ErrorLogEvent::ServerStarted(_) => {
-                    end = FinalLogState { is_running: true, position: end.position, ..FinalLogState::default() };
+                    end = FinalLogState { is_running: true, ..FinalLogState::exited(end.position, false) };
                 }
                 ErrorLogEvent::PositionRecovered(position) => {
                     end.position = position.split(',').next().map(str::to_owned);
+                    recovery = false;
                 }
                 ErrorLogEvent::ConnectedToCluster(position) => end.connected_position = Some(position.clone()),
                 ErrorLogEvent::View { seq, members, .. } => {
@@ -198,10 +254,8 @@ impl FinalLogState {
                     end.component = Some((*is_primary, *member_count));
                     end.is_synced &= *is_primary;
                 }
-                ErrorLogEvent::Stopped => {
-                    end = FinalLogState { stopped_cleanly: true, position: end.position, ..FinalLogState::default() }
-                }
-                ErrorLogEvent::Crashed(_) => end = FinalLogState { position: end.position, ..FinalLogState::default() },
+                ErrorLogEvent::Stopped => end = FinalLogState::exited(end.position, true),
+                ErrorLogEvent::Crashed(_) => end = FinalLogState::exited(end.position, false),
                 _ => {}
             }
         }

@@ -37,8 +37,10 @@ impl MemberNameIndex {
                 log.identities.current_own_id.as_ref().and_then(|id| log.identities.address_by_id.get(id));
             // Prefer the configured name, then the node name in the log, then the name derived from the file.
             let by_address = own_address.and_then(|a| names.by_address.get(a)).cloned();
-            let own = match (names.expected_members.contains(&source.member), by_address, &log.identities.own_node_name)
-            {
+            // After log rotation, the node name may be in another file of the same member.
+            let siblings = logs.iter().filter(|other| other.source.member == source.member);
+            let logged_name = [log].into_iter().chain(siblings).find_map(|l| l.identities.own_node_name.as_ref());
+            let own = match (names.expected_members.contains(&source.member), by_address, logged_name) {
                 (true, _, _) => source.member.clone(),
                 (_, Some(name), _) => name,
                 (_, None, Some(name)) => name.clone(),
@@ -77,9 +79,9 @@ impl MemberNameIndex {
     }
 
     /// Returns the names of all timeline lanes: the configured members, then any other member that wrote a source.
-    pub(super) fn lane_names(&self, sources: &[LogSource]) -> Vec<String> {
+    pub(super) fn lane_names<'a>(&self, sources: impl Iterator<Item = &'a LogSource>) -> Vec<String> {
         let mut lanes = self.expected_members.clone();
-        let mut others: Vec<String> = sources.iter().map(|s| self.lane_for_source(s)).collect();
+        let mut others: Vec<String> = sources.map(|s| self.lane_for_source(s)).collect();
         others.sort();
         for name in others {
             if !lanes.contains(&name) {

@@ -5,23 +5,33 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`journal`], [`journal_text`] | Parsing and describing journal events |
+//! | `journald` | Removing journald and syslog prefixes |
 //! | `member_names` | Member names for Galera node UUIDs and addresses |
-//! | `state_intervals` | Each member's state over time |
+//! | `signals`, `state_intervals` | Each member's state over time |
+//! | `write_availability`, `outages` | When the cluster accepted writes, and why it did not |
 //! | `log_diagnosis` | Diagnosis from the end of the logs |
-//! | `text`, [`html`], `svg`, [`captions`], `assets` | Rendering |
+//! | `summary`, `text`, `json`, [`html`], `svg`, [`captions`], `assets` | Rendering |
 
 mod assets;
 pub mod captions;
 pub mod html;
 pub mod journal;
 pub mod journal_text;
+mod journald;
+mod json;
 mod log_diagnosis;
 mod member_names;
+#[cfg(test)]
+mod outage_tests;
+mod outages;
+mod signals;
 mod state_intervals;
+mod summary;
 mod svg;
 #[cfg(test)]
 mod tests;
 mod text;
+mod write_availability;
 
 use galera::log_events::{ErrorLogEntry, ErrorLogEvent, parse_error_log};
 use galera::log_node_ids::LoggedNodeIds;
@@ -31,7 +41,11 @@ use protocol::types::cluster_topology::ClusterTopology;
 
 use self::captions::describe_view;
 use self::member_names::MemberNameIndex;
-use self::state_intervals::StateInterval;
+use self::outages::{Outage, OutageFinder};
+use self::signals::LaneSignals;
+use self::state_intervals::{MemberHistory, StateInterval};
+pub use self::summary::BRIEF_OUTAGE_COUNT;
+use self::write_availability::WriteInterval;
 use crate::diagnosis::Diagnosis;
 
 /// Contents of one error log or journal file, and the member that wrote it.
@@ -93,8 +107,8 @@ pub struct TimelineEvent {
     /// Description of the event, with Galera node UUIDs replaced by member names.
     pub text: String,
     pub evidence: Vec<SupportingLogLine>,
-    /// The equivalent error log event, used to derive state intervals; `None` if there is none.
-    log_event: Option<ErrorLogEvent>,
+    /// True for the events that outline an incident. The others are shown only on request.
+    pub is_key: bool,
 }
 
 /// Merged, chronological record of events on all members, with state intervals and a diagnosis.
@@ -106,7 +120,12 @@ pub struct Timeline {
     pub lanes: Vec<String>,
     /// All events, sorted by time.
     pub events: Vec<TimelineEvent>,
-    pub intervals: Vec<StateInterval>,
+    /// The states of each member, in the order of `lanes`.
+    pub intervals: Vec<Vec<StateInterval>>,
+    /// Whether the cluster accepted writes, as consecutive intervals.
+    pub writes: Vec<WriteInterval>,
+    /// The outages that overlap the time range, in chronological order.
+    pub outages: Vec<Outage>,
     /// Caveats for the reader, such as clock skew or missing and truncated logs.
     pub notes: Vec<String>,
     pub diagnosis: Option<Diagnosis>,
@@ -130,54 +149,114 @@ pub struct TimelineContext {
     pub notes: Vec<String>,
     /// Diagnosis from live agent polls. If `None`, the diagnosis is derived from the logs.
     pub diagnosis: Option<Diagnosis>,
+    /// What the agents saw when the logs were collected. A quiet log alone does not show that a server still runs.
+    pub live: Vec<LiveServerStatus>,
+}
+
+/// An agent's observation of its member's `mariadbd`.
+#[derive(Debug, Clone)]
+pub struct LiveServerStatus {
+    pub member: String,
+    /// Time of the observation according to the member's own clock.
+    pub at: Timestamp,
+    pub state: LiveServerState,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LiveServerState {
+    NotRunning,
+    NotServing,
+    /// The server has complete data and is in a primary component.
+    Serving {
+        component_size: u32,
+    },
 }
 
 struct ParsedErrorLog<'a> {
     source: &'a LogSource,
+    /// The log without journald prefixes, and with client text masked.
+    text: String,
     events: Vec<ErrorLogEntry>,
     identities: LoggedNodeIds,
 }
 
+impl<'a> ParsedErrorLog<'a> {
+    fn from_source(source: &'a LogSource) -> ParsedErrorLog<'a> {
+        // After a power loss or a rotation with `copytruncate`, NUL bytes can precede a line.
+        let text = copy_with_client_text_masked(&journald::strip_journald_prefixes(&source.text)).replace('\0', "");
+        let (events, identities) = parse_error_log(&text);
+        ParsedErrorLog { source, text, events, identities }
+    }
+}
+
+impl TimelineContext {
+    fn includes(&self, at: Timestamp) -> bool {
+        self.from.is_none_or(|from| at >= from) && self.to.is_none_or(|to| at <= to)
+    }
+
+    /// Returns the part of `from..to` that lies in the time range, if any.
+    fn clip(&self, from: Timestamp, to: Timestamp) -> Option<(Timestamp, Timestamp)> {
+        let (from, to) = (self.from.map_or(from, |limit| limit.max(from)), self.to.map_or(to, |limit| limit.min(to)));
+        (from < to).then_some((from, to))
+    }
+}
+
 impl Timeline {
-    /// Builds a timeline by parsing and merging error logs and journals.
+    /// Builds a timeline by parsing and merging error logs and journals. Lines outside the time range are not listed,
+    /// but they still determine the states within it.
     pub fn from_sources(sources: &[LogSource], context: TimelineContext) -> Timeline {
-        let logs: Vec<ParsedErrorLog> = sources
-            .iter()
-            .filter(|s| s.kind == LogSourceKind::ErrorLog)
-            .map(|source| {
-                let (events, identities) = parse_error_log(&copy_with_client_text_masked(&source.text));
-                ParsedErrorLog { source, events, identities }
-            })
-            .collect();
+        let mut logs: Vec<ParsedErrorLog> =
+            sources.iter().filter(|s| s.kind == LogSourceKind::ErrorLog).map(ParsedErrorLog::from_source).collect();
+        // Other text files, such as the server status in a report bundle, must not count as members without a log.
+        logs.retain(|log| !log.events.is_empty() || log.text.contains("] WSREP: "));
+        // Rotated files come first.
+        logs.sort_by_key(|log| log.events.first().map(|entry| entry.timestamp));
         let names = MemberNameIndex::from_logs(&logs, &context);
-        let lanes = names.lane_names(sources);
-        let lane_of = |member: &str| lanes.iter().position(|lane| lane == member).unwrap_or_default();
-        let is_in_range = |at: Timestamp| context.from.is_none_or(|f| at >= f) && context.to.is_none_or(|t| at <= t);
-        let mut events: Vec<TimelineEvent> = Vec::new();
-        for log in &logs {
-            let lane = lane_of(&names.lane_for_source(log.source));
-            let in_range = log.events.iter().filter(|e| is_in_range(e.timestamp));
-            append_log_events(&mut events, in_range, lane, &log.source.file, &names);
-        }
-        for source in sources.iter().filter(|s| s.kind == LogSourceKind::Journal) {
-            let lane = lane_of(&names.lane_for_source(source));
-            let in_range = journal::parse_journal(source).into_iter().filter(|e| is_in_range(e.at));
-            events.extend(in_range.map(|e| TimelineEvent {
-                lane,
-                text: names.replace_node_uuids_with_names(&e.text),
-                ..e
-            }));
-        }
+        let journals = sources.iter().filter(|s| s.kind == LogSourceKind::Journal);
+        let lanes = names.lane_names(logs.iter().map(|log| log.source).chain(journals));
+        let (mut events, signals) = read_sources(sources, &logs, &names, &lanes, &context);
+        let members = build_histories(signals, &events, &context);
+        add_unclean_exits(&mut events, &members, &context);
         // The sort is stable, so a member's events within one second keep their log order.
         events.sort_by_key(|e| e.at);
         merge_duplicate_transfers(&mut events);
-        state_intervals::insert_inferred_crashes(&mut events, lanes.len());
-        let intervals = state_intervals::build_intervals(&events, lanes.len(), display_end_time(&events, context.to));
-        let diagnosed_from_agents = context.diagnosis.is_some();
-        let diagnosis =
-            context.diagnosis.or_else(|| log_diagnosis::diagnose_from_logs(&logs, &names, context.cluster.as_ref()));
-        let cluster = context.cluster.map(|c| c.name).unwrap_or_default();
-        Timeline { cluster, lanes, events, intervals, notes: context.notes, diagnosis, diagnosed_from_agents }
+        demote_repeated_diagnoses(&mut events);
+
+        let diagnosis = context.diagnosis.clone().or_else(|| {
+            let histories = lanes.iter().map(String::as_str).zip(&members).collect();
+            log_diagnosis::diagnose_from_logs(&logs, &names, &histories, context.cluster.as_ref())
+        });
+        let cluster_size = match &context.cluster {
+            Some(cluster) => cluster.members.len(),
+            None => infer_cluster_size(&members, diagnosis.as_ref()),
+        };
+        let end = members.iter().filter_map(|member| Some(member.intervals.last()?.to)).max().unwrap_or(Timestamp(0));
+        let writes = write_availability::build_write_intervals(&members, cluster_size, end);
+        let finder =
+            OutageFinder { names: &lanes, members: &members, has_unlogged_members: cluster_size > lanes.len() };
+        let mut outages = finder.find_outages(&writes);
+        outages.retain(|o| context.clip(o.earliest_start.unwrap_or(o.start), o.end.unwrap_or(end)).is_some());
+
+        let clip_state =
+            |i: &StateInterval| context.clip(i.from, i.to).map(|(from, to)| StateInterval { from, to, ..*i });
+        let clip_write =
+            |i: &WriteInterval| context.clip(i.from, i.to).map(|(from, to)| WriteInterval { from, to, ..*i });
+        Timeline {
+            intervals: members.iter().map(|member| member.intervals.iter().filter_map(clip_state).collect()).collect(),
+            writes: writes.iter().filter_map(clip_write).collect(),
+            diagnosed_from_agents: context.diagnosis.is_some(),
+            cluster: context.cluster.map(|c| c.name).unwrap_or_default(),
+            notes: context.notes,
+            lanes,
+            events,
+            outages,
+            diagnosis,
+        }
+    }
+
+    /// Returns the start and end of the time that the logs cover within the time range.
+    fn span(&self) -> Option<(Timestamp, Timestamp)> {
+        Some((self.writes.first()?.from, self.writes.last()?.to))
     }
 
     /// Returns a sentence that names the source of the diagnosis, without final punctuation.
@@ -200,12 +279,81 @@ impl Timeline {
     }
 }
 
-/// Returns the end of the chart, slightly after the last event so that the resulting state is visible.
-fn display_end_time(events: &[TimelineEvent], to: Option<Timestamp>) -> Timestamp {
-    let (first, last) = (events.first().map(|e| e.at), events.last().map(|e| e.at).unwrap_or(Timestamp(0)));
-    let margin_ms = first.map_or(0, |first| (last.millis_since(first) / 12).clamp(1000, 60_000));
-    let end = Timestamp(last.0.saturating_add(margin_ms));
-    to.map_or(end, |to| end.min(to.max(last)))
+/// Returns the events within the time range, and all signals of each lane.
+fn read_sources(
+    sources: &[LogSource],
+    logs: &[ParsedErrorLog],
+    names: &MemberNameIndex,
+    lanes: &[String],
+    context: &TimelineContext,
+) -> (Vec<TimelineEvent>, Vec<LaneSignals>) {
+    let (mut events, mut all_signals) = (Vec::new(), Vec::new());
+    for (lane, name) in lanes.iter().enumerate() {
+        let mut lane_signals = LaneSignals::new();
+        for log in logs.iter().filter(|log| names.lane_for_source(log.source) == *name) {
+            let in_range = log.events.iter().filter(|e| context.includes(e.timestamp));
+            append_log_events(&mut events, in_range, lane, &log.source.file, names);
+            lane_signals.extend(signals::read_error_log(&log.text, &log.events));
+        }
+        for source in sources.iter().filter(|s| s.kind == LogSourceKind::Journal && names.lane_for_source(s) == *name) {
+            let in_range = journal::parse_journal(source).into_iter().filter(|e| context.includes(e.at));
+            events.extend(in_range.map(|e| TimelineEvent {
+                lane,
+                text: names.replace_node_uuids_with_names(&e.text),
+                ..e
+            }));
+            lane_signals.extend(signals::read_journal(&source.text));
+        }
+        for live in context.live.iter().filter(|live| live.member == *name) {
+            signals::add_observation(&mut lane_signals, live);
+        }
+        all_signals.push(lane_signals);
+    }
+    signals::order_and_correlate(&mut all_signals);
+    (events, all_signals)
+}
+
+/// Builds the history of each member, from the first to the last thing that is known about any of them.
+fn build_histories(
+    signals: Vec<LaneSignals>,
+    events: &[TimelineEvent],
+    context: &TimelineContext,
+) -> Vec<MemberHistory> {
+    let signal_times = signals.iter().flatten().map(|(at, _)| *at);
+    let times = signal_times.chain(events.iter().map(|e| e.at)).chain(context.live.iter().map(|live| live.at));
+    let start = times.clone().min().unwrap_or(Timestamp(0));
+    let end = times.max().map_or(start, state_intervals::end_of_second);
+    signals.into_iter().map(|lane| MemberHistory::from_signals(lane, start, end)).collect()
+}
+
+/// Returns the number of members that the logs mention, which can exceed the number of members that wrote them.
+fn infer_cluster_size(members: &[MemberHistory], diagnosis: Option<&Diagnosis>) -> usize {
+    let sizes = members.iter().flat_map(|member| &member.intervals).map(|interval| interval.component_size);
+    let largest_component = usize::try_from(sizes.max().unwrap_or_default()).unwrap_or_default();
+    largest_component.max(members.len()).max(diagnosis.map_or(0, |diagnosis| diagnosis.members.len()))
+}
+
+/// Adds a crash event at the last sign of life of each process that ended without a record.
+fn add_unclean_exits(events: &mut Vec<TimelineEvent>, members: &[MemberHistory], context: &TimelineContext) {
+    for (lane, member) in members.iter().enumerate() {
+        for exit in &member.unclean_exits {
+            let Some((at, _)) = context.clip(exit.after, state_intervals::end_of_second(exit.before)) else { continue };
+            let [after, before] = [exit.after, exit.before].map(|time| outages::format_time_near(time, at));
+            let text = format!("mariadbd ended without a shutdown at an unknown time between {after} and {before}");
+            let kind = TimelineEventKind::Crash;
+            events.push(TimelineEvent { at, lane, kind, text, evidence: Vec::new(), is_key: true });
+        }
+    }
+}
+
+/// Every agent journals the same change of diagnosis. Only the first of these events is a key event.
+fn demote_repeated_diagnoses(events: &mut [TimelineEvent]) {
+    let mut previous_code = String::new();
+    for event in events.iter_mut().filter(|event| event.kind == TimelineEventKind::Diagnosis) {
+        let code = event.text.split(':').next().unwrap_or_default().to_owned();
+        event.is_key = code != previous_code;
+        previous_code = code;
+    }
 }
 
 /// Appends the events of one error log. Continuation lines and repeated messages become evidence of the earlier event.
@@ -235,7 +383,17 @@ fn append_log_events<'a>(
             }
             _ => names.replace_node_uuids_with_names(&log.description),
         };
-        let repeated = events.get_mut(first..).unwrap_or_default().iter_mut().rev().take(4);
+        let is_state_change = matches!(
+            log.event,
+            ErrorLogEvent::ServerStarted(_)
+                | ErrorLogEvent::Component { .. }
+                | ErrorLogEvent::Synced
+                | ErrorLogEvent::Stopped
+                | ErrorLogEvent::Crashed(_)
+        );
+        // A return to an earlier state is a new event, not a repetition.
+        let lookback = if is_state_change { 1 } else { 4 };
+        let repeated = events.get_mut(first..).unwrap_or_default().iter_mut().rev().take(lookback);
         if let Some(before) = repeated.into_iter().find(|e| e.text == text && log.timestamp.millis_since(e.at) < 60_000)
         {
             before.evidence.push(line);
@@ -248,7 +406,9 @@ fn append_log_events<'a>(
             kind,
             text,
             evidence: vec![line],
-            log_event: Some(log.event.clone()),
+            is_key: is_state_change
+                || matches!(kind, TimelineEventKind::Problem | TimelineEventKind::Decision)
+                || log.raw_line.contains("requested state transfer"),
         });
     }
 }

@@ -1,4 +1,5 @@
-//! Renders a timeline as an SVG chart with one lane per member, bands for its states and markers for events.
+//! Renders a timeline as an SVG chart with a lane for writes and one per member, bands for states and markers for
+//! key events.
 
 use std::fmt::Write as _;
 
@@ -6,18 +7,42 @@ use galera::timestamp::{Timestamp, format_duration_ms};
 
 use super::html::escape_html;
 use super::state_intervals::MariadbdIntervalState;
+use super::write_availability::WriteAvailability;
 use super::{Timeline, TimelineEvent, TimelineEventKind};
 
-const WIDTH: f64 = 1160.0;
-const MARGIN_LEFT: f64 = 132.0;
-const MARGIN_RIGHT: f64 = 60.0;
+/// Dimensions of a chart, in SVG units.
+pub(super) struct ChartLayout {
+    width: f64,
+    margin_left: f64,
+    margin_right: f64,
+    lane_height: f64,
+    /// True if names are above the bands, in place of the markers.
+    is_narrow: bool,
+}
+
+pub(super) const WIDE_CHART: ChartLayout =
+    ChartLayout { width: 1160.0, margin_left: 170.0, margin_right: 30.0, lane_height: 54.0, is_narrow: false };
+/// The chart for a phone, which fits without scrolling.
+pub(super) const NARROW_CHART: ChartLayout =
+    ChartLayout { width: 330.0, margin_left: 0.0, margin_right: 0.0, lane_height: 48.0, is_narrow: true };
+
 const MARGIN_TOP: f64 = 34.0;
-const LANE_HEIGHT: f64 = 64.0;
+/// Distance from the top of a lane to its bands.
+const BAND_OFFSET: f64 = 23.0;
 const INTERVAL_HEIGHT: f64 = 20.0;
 /// Minimum horizontal distance at which event markers do not overlap.
 const MIN_MARKER_SPACING: f64 = 13.0;
 /// Maximum number of markers drawn at one spot. Larger groups are collapsed to one marker per event kind.
 const MAX_STACKED_MARKERS: usize = 5;
+
+/// One colored period in a lane.
+struct Band {
+    from: Timestamp,
+    to: Timestamp,
+    class: &'static str,
+    /// Labels from longest to shortest. The first one that fits is drawn.
+    labels: Vec<String>,
+}
 
 /// Maps timestamps to x coordinates. Long idle periods are compressed to leave room for the incident itself.
 struct TimeScale {
@@ -28,9 +53,10 @@ struct TimeScale {
 }
 
 impl TimeScale {
-    fn from_timeline(timeline: &Timeline) -> TimeScale {
-        let mut timestamps: Vec<Timestamp> = timeline.events.iter().map(|e| e.at).collect();
-        timestamps.extend(timeline.intervals.iter().flat_map(|b| [b.from, b.to]));
+    fn from_timeline(timeline: &Timeline, layout: &ChartLayout) -> TimeScale {
+        let mut timestamps: Vec<Timestamp> = timeline.events.iter().filter(|e| e.is_key).map(|e| e.at).collect();
+        timestamps.extend(timeline.intervals.iter().flatten().flat_map(|b| [b.from, b.to]));
+        timestamps.extend(timeline.writes.iter().map(|b| b.from));
         timestamps.sort();
         timestamps.dedup();
         let gaps: Vec<u64> = timestamps.windows(2).filter_map(|w| Some(w.last()?.millis_since(*w.first()?))).collect();
@@ -39,8 +65,8 @@ impl TimeScale {
         // Give very short gaps a minimum width, so that bursts of events stay readable.
         let shown = |gap: u64| if gap > 2 * longest { longest } else { gap.max(400) };
         let total: u64 = gaps.iter().map(|g| shown(*g)).sum::<u64>().max(1);
-        let room = WIDTH - MARGIN_LEFT - MARGIN_RIGHT - 14.0;
-        let (mut anchors, mut compressed_gaps, mut x) = (Vec::new(), Vec::new(), MARGIN_LEFT + 7.0);
+        let room = layout.width - layout.margin_left - layout.margin_right - 14.0;
+        let (mut anchors, mut compressed_gaps, mut x) = (Vec::new(), Vec::new(), layout.margin_left + 7.0);
         for (at, timestamp) in timestamps.iter().enumerate() {
             anchors.push((*timestamp, x));
             let Some(gap) = gaps.get(at) else { break };
@@ -61,23 +87,42 @@ impl TimeScale {
                 x + (y - x) * timestamp.millis_since(*a) as f64 / (b.millis_since(*a).max(1)) as f64
             }
             (Some((_, x)), None) | (None, Some((_, x))) => *x,
-            (None, None) => MARGIN_LEFT,
+            (None, None) => 0.0,
         }
     }
 }
 
 impl Timeline {
     /// Renders the SVG chart. Markers are plain links to the rows of the event table, so no script is needed.
-    pub(super) fn render_svg(&self) -> String {
-        let scale = TimeScale::from_timeline(self);
-        let bottom = MARGIN_TOP + LANE_HEIGHT * self.lanes.len() as f64;
-        let height = bottom + 12.0;
+    pub(super) fn render_svg(&self, layout: &ChartLayout) -> String {
+        let scale = TimeScale::from_timeline(self, layout);
+        let lane_top = |row: usize| MARGIN_TOP + layout.lane_height * row as f64;
+        let bottom = lane_top(self.lanes.len() + 1);
         let mut svg = format!(
-            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"Member states over time, one lane per member\">\n{SVG_PATTERN_DEFS}"
+            "<svg viewBox=\"0 0 {} {}\" role=\"img\" aria-label=\"Write availability and member states over time\">\n",
+            layout.width,
+            bottom + 12.0
         );
-        self.draw_axis(&mut svg, &scale, bottom);
-        for (number, lane) in self.lanes.iter().enumerate() {
-            self.draw_lane(&mut svg, &scale, number, lane);
+        draw_axis(&mut svg, &scale, layout, bottom);
+        let writes = self.writes.iter().map(|interval| {
+            let (class, label) = match interval.state {
+                WriteAvailability::Accepted => ("primary", "yes"),
+                WriteAvailability::Refused => ("refused", "no"),
+                WriteAvailability::Stalled => ("refused", "stalled"),
+                WriteAvailability::Unknown => ("unknown", "unknown"),
+            };
+            Band { from: interval.from, to: interval.to, class, labels: vec![label.to_owned()] }
+        });
+        draw_lane(&mut svg, &scale, layout, lane_top(0), "Cluster accepts writes", writes);
+        for (number, (name, intervals)) in self.lanes.iter().zip(&self.intervals).enumerate() {
+            let bands = intervals.iter().map(|interval| {
+                let (class, labels) = interval_class_and_labels(interval.state, interval.component_size);
+                Band { from: interval.from, to: interval.to, class, labels }
+            });
+            draw_lane(&mut svg, &scale, layout, lane_top(number + 1), name, bands);
+            if !layout.is_narrow {
+                self.draw_markers(&mut svg, &scale, layout, number, lane_top(number + 1) + 13.0);
+            }
         }
         for (x, gap) in &scale.compressed_gaps {
             let _ = writeln!(
@@ -95,76 +140,9 @@ impl Timeline {
         svg
     }
 
-    fn draw_axis(&self, svg: &mut String, scale: &TimeScale, bottom: f64) {
-        let mut last = f64::MIN;
-        let mut day = String::new();
-        for (timestamp, x) in &scale.anchors {
-            // A time label is about 54 units wide.
-            if x - last < 66.0 || *x > WIDTH - 40.0 {
-                continue;
-            }
-            last = *x;
-            let _ = write!(svg, "<path class=\"tick\" d=\"M{x:.1} {:.1}V{bottom}\"/>", MARGIN_TOP - 5.0);
-            let when = timestamp.to_string();
-            let (date, clock) = when.split_once(' ').unwrap_or_default();
-            let _ = write!(svg, "<text class=\"time\" x=\"{x:.1}\" y=\"{:.1}\">{clock}</text>", MARGIN_TOP - 9.0);
-            if day != date {
-                date.clone_into(&mut day);
-                let _ = write!(svg, "<text class=\"date\" x=\"{x:.1}\" y=\"{:.1}\">{date}</text>", MARGIN_TOP - 22.0);
-            }
-        }
-        svg.push('\n');
-    }
-
-    fn draw_lane(&self, svg: &mut String, scale: &TimeScale, number: usize, lane: &str) {
-        let y = MARGIN_TOP + LANE_HEIGHT * number as f64;
-        let interval_y = y + 33.0;
-        let shown: String = lane.chars().take(18).collect();
-        let _ = writeln!(
-            svg,
-            "<path class=\"lane\" d=\"M0 {y:.1}H{WIDTH}\"/><text class=\"name\" x=\"4\" y=\"{:.1}\">{}</text>",
-            interval_y + 14.5,
-            escape_html(&shown)
-        );
-        if !self.events.iter().any(|e| e.lane == number) {
-            let _ = writeln!(
-                svg,
-                "<text class=\"none\" x=\"{MARGIN_LEFT}\" y=\"{:.1}\">no events for this member in this time range</text>",
-                interval_y + 14.0,
-            );
-        }
-        for interval in self.intervals.iter().filter(|b| b.lane == number) {
-            let (from, to) = (scale.x_position(interval.from), scale.x_position(interval.to));
-            let width = (to - from).max(2.0);
-            let (class, short) = interval_class_and_label(interval.state, interval.component_size);
-            let counted = matches!(interval.state, MariadbdIntervalState::Primary | MariadbdIntervalState::NonPrimary);
-            let label = if counted { format!("{short} in component") } else { short.clone() };
-            let title = format!(
-                "{label}, {} to {} ({})",
-                interval.from,
-                interval.to.time_of_day(),
-                format_duration_ms(interval.to.millis_since(interval.from))
-            );
-            let _ = write!(
-                svg,
-                "<g class=\"band {class}\"><title>{}</title><rect x=\"{from:.1}\" y=\"{interval_y:.1}\" width=\"{width:.1}\" height=\"{INTERVAL_HEIGHT}\"/>",
-                escape_html(&title)
-            );
-            // A character is about 6.8 units wide, slightly more in bold.
-            let number = interval.component_size.to_string();
-            let number = if interval.component_size > 0 { number.as_str() } else { "" };
-            let fits = |w: &&str| w.chars().count() as f64 * 6.8 + 8.0 < width;
-            if let Some(label) = [label.as_str(), short.as_str(), number].into_iter().find(fits) {
-                let _ = write!(svg, "<text x=\"{:.1}\" y=\"{:.1}\">{label}</text>", from + 5.0, interval_y + 14.0);
-            }
-            svg.push_str("</g>\n");
-        }
-        self.draw_markers(svg, scale, number, y + 20.0);
-    }
-
-    fn draw_markers(&self, svg: &mut String, scale: &TimeScale, number: usize, y: f64) {
+    fn draw_markers(&self, svg: &mut String, scale: &TimeScale, layout: &ChartLayout, number: usize, y: f64) {
         let shown = |e: &TimelineEvent| {
-            e.lane == number && !matches!(e.kind, TimelineEventKind::Note | TimelineEventKind::View { .. })
+            e.lane == number && e.is_key && !matches!(e.kind, TimelineEventKind::Note | TimelineEventKind::View { .. })
         };
         let markers: Vec<(f64, usize, &TimelineEvent)> = self
             .events
@@ -186,7 +164,7 @@ impl Timeline {
                 }
             }
             for (x, at, event) in kinds {
-                let x = x.max(free).min(WIDTH - 10.0);
+                let x = x.max(free).min(layout.width - 10.0);
                 free = x + MIN_MARKER_SPACING;
                 let times = group.iter().filter(|(_, _, e)| e.kind == event.kind).count();
                 let more = if near > MAX_STACKED_MARKERS && times > 1 {
@@ -209,14 +187,74 @@ impl Timeline {
     }
 }
 
-fn interval_class_and_label(state: MariadbdIntervalState, members: u32) -> (&'static str, String) {
-    match state {
-        MariadbdIntervalState::Down => ("down", "down".into()),
-        MariadbdIntervalState::RecoveringPosition => ("recovering", "recovering position".into()),
-        MariadbdIntervalState::Starting => ("starting", "starting".into()),
-        MariadbdIntervalState::Primary => ("primary", format!("primary, {members}")),
-        MariadbdIntervalState::NonPrimary => ("nonprimary", format!("no quorum, {members}")),
+fn draw_axis(svg: &mut String, scale: &TimeScale, layout: &ChartLayout, bottom: f64) {
+    let mut last = f64::MIN;
+    let mut day = String::new();
+    for (timestamp, x) in &scale.anchors {
+        // A time label is about 54 units wide, and starts at its tick.
+        if x - last < 66.0 || *x > layout.width - 54.0 {
+            continue;
+        }
+        last = *x;
+        let _ = write!(svg, "<path class=\"tick\" d=\"M{x:.1} {:.1}V{bottom}\"/>", MARGIN_TOP - 5.0);
+        let when = timestamp.to_string();
+        let (date, clock) = when.split_once(' ').unwrap_or_default();
+        let _ = write!(svg, "<text class=\"time\" x=\"{x:.1}\" y=\"{:.1}\">{clock}</text>", MARGIN_TOP - 9.0);
+        if day != date {
+            date.clone_into(&mut day);
+            let _ = write!(svg, "<text class=\"date\" x=\"{x:.1}\" y=\"{:.1}\">{date}</text>", MARGIN_TOP - 22.0);
+        }
     }
+    svg.push('\n');
+}
+
+fn draw_lane(
+    svg: &mut String,
+    scale: &TimeScale,
+    layout: &ChartLayout,
+    top: f64,
+    name: &str,
+    bands: impl Iterator<Item = Band>,
+) {
+    let band_y = top + BAND_OFFSET;
+    let _ = writeln!(
+        svg,
+        "<path class=\"lane\" d=\"M0 {top:.1}H{}\"/><text class=\"name\" x=\"6\" y=\"{:.1}\">{}</text>",
+        layout.width,
+        if layout.is_narrow { band_y - 6.0 } else { band_y + 14.5 },
+        escape_html(&name.chars().take(22).collect::<String>())
+    );
+    for Band { from, to, class, labels } in bands {
+        let x = scale.x_position(from);
+        let width = (scale.x_position(to) - x).max(1.0);
+        let _ = write!(
+            svg,
+            "<g class=\"band {class}\"><title>{}, {from} to {} ({})</title><rect x=\"{x:.1}\" y=\"{band_y:.1}\" width=\"{width:.1}\" height=\"{INTERVAL_HEIGHT}\"/>",
+            labels.first().map_or("", String::as_str),
+            to.time_of_day(),
+            format_duration_ms(to.millis_since(from))
+        );
+        // A character is about 6.8 units wide, slightly more in bold.
+        if let Some(label) = labels.iter().find(|label| label.chars().count() as f64 * 6.8 + 8.0 < width) {
+            let _ = write!(svg, "<text x=\"{:.1}\" y=\"{:.1}\">{label}</text>", x + 5.0, band_y + 14.0);
+        }
+        svg.push_str("</g>\n");
+    }
+}
+
+fn interval_class_and_labels(state: MariadbdIntervalState, size: u32) -> (&'static str, Vec<String>) {
+    let (class, label) = match state {
+        MariadbdIntervalState::Down | MariadbdIntervalState::Crashed => ("down", "down"),
+        MariadbdIntervalState::RecoveringPosition => ("recovering", "recovering position"),
+        MariadbdIntervalState::Starting => ("starting", "starting"),
+        MariadbdIntervalState::Joining => ("starting", "joining"),
+        MariadbdIntervalState::Stopping => ("starting", "stopping"),
+        MariadbdIntervalState::Primary => ("primary", "primary"),
+        MariadbdIntervalState::NonPrimary => ("nonprimary", "no quorum"),
+        MariadbdIntervalState::Unknown | MariadbdIntervalState::NoLog => ("unknown", "unknown"),
+    };
+    let sized = [format!("{label}, component of {size}"), format!("{label}, {size}")];
+    (class, sized.into_iter().filter(|_| size > 0).chain([label.to_owned()]).collect())
 }
 
 /// Returns the SVG shape of an event marker centered on (x, y). Kinds differ in shape as well as in color.
@@ -236,8 +274,9 @@ pub(super) fn marker_shape(kind: TimelineEventKind, x: f64, y: f64) -> String {
     }
 }
 
-/// SVG fill patterns that keep the state bands distinguishable in black-and-white print.
-const SVG_PATTERN_DEFS: &str = "<defs>\
+/// SVG fill patterns that keep the state bands distinguishable in black-and-white print. They are outside the
+/// charts, because a browser ignores patterns in a hidden element.
+pub(super) const SVG_PATTERN_DEFS: &str = "<svg class=\"patterns\" aria-hidden=\"true\"><defs>\
 <pattern id=\"hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect width=\"6\" height=\"6\" fill=\"#f6c667\"/><path d=\"M0 0V6\" stroke=\"#b86e00\" stroke-width=\"2\"/></pattern>\
 <pattern id=\"dots\" width=\"5\" height=\"5\" patternUnits=\"userSpaceOnUse\"><rect width=\"5\" height=\"5\" fill=\"#dbe9f6\"/><circle cx=\"2\" cy=\"2\" r=\"1\" fill=\"#6f9cc4\"/></pattern>\
-</defs>\n";
+</defs></svg>\n";

@@ -6,11 +6,11 @@ use crate::diagnosis::{ClusterCode, DiagnosisConfidence, MemberCode};
 
 const RECORDED_OUTAGE_LOG: &str = include_str!("../diagnosis/fixtures/seed_000_error_log.txt");
 
-fn error_log_source(member: &str, text: &str) -> LogSource {
+pub(super) fn error_log_source(member: &str, text: &str) -> LogSource {
     LogSource { member: member.into(), file: format!("{member}.log"), kind: LogSourceKind::ErrorLog, text: text.into() }
 }
 
-fn journal_source(member: &str, lines: &[&str]) -> LogSource {
+pub(super) fn journal_source(member: &str, lines: &[&str]) -> LogSource {
     LogSource {
         member: member.into(),
         file: "journal.jsonl".into(),
@@ -35,7 +35,7 @@ fn recorded_outage_is_diagnosed_from_its_log() {
         "{diagnosis}"
     );
     let states: Vec<(MariadbdIntervalState, u32)> =
-        timeline.intervals.iter().map(|b| (b.state, b.component_size)).collect();
+        timeline.intervals[0].iter().map(|b| (b.state, b.component_size)).collect();
     assert_eq!(
         states,
         [
@@ -67,9 +67,9 @@ fn two_starts_without_stop_imply_a_crash() {
     let crashes = |sources: &[LogSource]| {
         let timeline = Timeline::from_sources(sources, TimelineContext::default());
         let crashes = timeline.events.iter().filter(|e| e.kind == TimelineEventKind::Crash).map(|e| e.at.time_of_day());
-        (crashes.collect::<Vec<_>>(), timeline.intervals.len())
+        (crashes.collect::<Vec<_>>(), timeline.intervals[0].len())
     };
-    assert_eq!(crashes(&[error_log_source("a", &two)]), (vec!["10:05:00".to_owned()], 2));
+    assert_eq!(crashes(&[error_log_source("a", &two)]), (vec!["10:00:01".to_owned()], 3));
     let stopped =
         two.replacen("memb_num = 3\n", "memb_num = 3\n2026-11-21 10:04:00 0 [Note] x: Shutdown complete\n", 1);
     assert_eq!(crashes(&[error_log_source("a", &stopped)]).0, Vec::<String>::new());
@@ -196,7 +196,8 @@ fn html_has_lanes_intervals_markers_and_rows() {
         "<svg viewBox",
         "class=\"band nonprimary\"",
         "class=\"marker start\"",
-        "<h2>NoPrimaryReachable</h2>",
+        "<h2>Final state: NoPrimaryReachable</h2>",
+        "Cluster accepts writes",
         "<details><summary>",
         "node.log:5",
     ] {

@@ -5,12 +5,31 @@ use std::fmt::Write as _;
 use protocol::terminal_text::{sanitize_for_terminal, wrap_after_prefix, wrap_indented};
 
 use super::captions::NO_EVENTS;
-use super::{Timeline, TimelineEventKind};
+use super::{BRIEF_OUTAGE_COUNT, Timeline, TimelineEvent, TimelineEventKind};
+
+/// Maximum number of events in the short form of a timeline.
+const BRIEF_EVENT_COUNT: usize = 10;
 
 impl Timeline {
-    /// Renders the diagnosis, notes and events as text wrapped at 80 columns.
+    /// Renders the summary, diagnosis, notes and all events as text wrapped at 80 columns.
     pub fn render_text(&self) -> String {
-        let mut out = String::new();
+        self.render_preamble(usize::MAX) + &self.render_events_text()
+    }
+
+    /// Renders the same as [`Timeline::render_text`], but only the longest outages and the last key events.
+    pub fn render_brief_text(&self) -> String {
+        let preamble = self.render_preamble(BRIEF_OUTAGE_COUNT);
+        if self.events.len() <= BRIEF_EVENT_COUNT {
+            return preamble + &self.render_events_text();
+        }
+        let last: Vec<&TimelineEvent> = self.events.iter().rev().filter(|e| e.is_key).take(BRIEF_EVENT_COUNT).collect();
+        let (shown, total) = (last.len(), self.events.len());
+        let events = self.render_event_lines(last.into_iter().rev());
+        format!("{preamble}The last {shown} key events (--all lists all {total} events):\n{events}")
+    }
+
+    fn render_preamble(&self, max_outages: usize) -> String {
+        let mut out = self.render_summary_text(max_outages) + "\n";
         if let Some(diagnosis) = &self.diagnosis {
             let summary =
                 if self.diagnosed_from_agents { diagnosis.to_string() } else { diagnosis.render_without_advice() };
@@ -22,15 +41,19 @@ impl Timeline {
         if self.events.is_empty() {
             let _ = writeln!(out, "{NO_EVENTS}");
         }
-        sanitize_for_terminal(&out) + &self.render_events_text()
+        sanitize_for_terminal(&out)
     }
 
     /// Renders only the events, grouped under a heading for each day.
     pub fn render_events_text(&self) -> String {
+        self.render_event_lines(self.events.iter())
+    }
+
+    fn render_event_lines<'a>(&self, events: impl Iterator<Item = &'a TimelineEvent>) -> String {
         let mut out = String::new();
         let lane_width = self.lanes.iter().map(|l| l.chars().count()).max().unwrap_or_default();
         let mut day = String::new();
-        for event in &self.events {
+        for event in events {
             let when = event.at.to_string();
             let (date, clock) = when.split_once(' ').unwrap_or_default();
             if day != date {

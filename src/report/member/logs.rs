@@ -340,7 +340,7 @@ mod tests {
     #[test]
     fn last_state_before_the_time_range_is_collected() {
         let dir = tempfile::tempdir().unwrap();
-        let line = |day: u32, event: &str| format!("{{\"at\":\"2026-03-0{day}T00:00:00Z\",\"event\":\"{event}\"}}\n");
+        let line = |day: u32, event: &str| format!("{{\"at\":\"2026-03-0{day}\",\"event\":\"{event}\"}}\n");
         std::fs::write(dir.path().join("j.1"), line(1, "view") + &line(2, "view") + &line(3, "other")).unwrap();
         std::fs::write(dir.path().join("j"), line(4, "other") + &line(6, "view")).unwrap();
         let mut chunks = Vec::new();

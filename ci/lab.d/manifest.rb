@@ -20,6 +20,7 @@ class Lab
     def deployment = @tree.fetch('name')
     def groups = @variables.fill(@tree.fetch('instance_groups'))
     def update = @tree.fetch('update', {})
+    def to_yaml = YAML.dump(@tree)
     def dns_addresses? = @tree.dig('features', 'use_dns_addresses') == true
 
     # Maps the name of an instance group to the DNS aliases of the links that its jobs provide.

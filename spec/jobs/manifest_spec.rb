@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'support/rendering'
+require_relative '../cluster/support/guide_page'
 require_relative '../../ci/lab.d/manifest'
 
 RSpec.describe 'templates/', type: :rendering do
@@ -28,6 +29,21 @@ RSpec.describe 'templates/', type: :rendering do
   def strings(node) = node.is_a?(Hash) ? node.flat_map { |pair| strings(pair) } : node.is_a?(Array) ? node.flat_map { |n| strings(n) } : [node.to_s]
 
   def mariadb(*names) = interpolated_groups(*names).first['jobs'].find { |j| j['name'] == 'mariadb' }['properties']
+
+  Dir.glob('{tutorials,how-to/{deploy,use,operate,secure,back-up}}/*.md', base: File.join(RELEASE_DIR, 'docs/src')).each do |page|
+    GuidePage.new(page).blocks.select { |block| block.code.start_with?('- type:') }.each do |block|
+      it "accepts the ops file under \"#{block.heading}\" in #{page}" do
+        # The operator sets this variable by hand.
+        File.write(file = File.join(@directory, 'guide.yml'), block.code.sub('((galera_agent_previous_password))', 'previous'))
+        groups = Lab::Manifest.new(deployment, ops: [ops['backup'], file], variables_file: File.join(@directory, 'variables.yml')).groups
+        groups.flat_map { |group| group['jobs'] }.each do |job|
+          declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys
+          expect(undeclared(declared, job['properties'] || {})).to eq([])
+        end
+        render_all(groups)
+      end
+    end
+  end
 
   # Pairs that contradict each other.
   exclusive = [%w[colocated-proxy no-proxy], *ops.keys.grep(/\Atls-/).map { |name| ['no-tls', name] }]

@@ -14,8 +14,7 @@ class GuidePage
       code = match[:code].gsub(/^#{match[:indent]}/, '')
       Block.new(match[:language], code, match.pre_match.scan(/^## (.*)/).flatten.last, match.pre_match.split('```').last, index)
     end
-    found = all.select { |block| heading.nil? || block.heading == heading }
-    found.any? ? found : raise("#{@file} has no code under the heading #{heading.inspect}")
+    heading ? all.select { |block| block.heading == heading } : all
   end
 
   # Replaces the content of a block.

@@ -38,7 +38,7 @@ class GuideReader
       next if block.language == 'text'
       next run_block(block) unless following&.language == 'text'
       @outputs << run_until(block, samples.fetch(@outputs.size))
-      page.rewrite(following, @outputs.last) if ENV['UPDATE_GOLDEN']
+      page.rewrite(following, shorten(@outputs.last)) if ENV['UPDATE_GOLDEN']
     end
     @outputs
   end
@@ -47,6 +47,9 @@ class GuideReader
 
   def local(name) = File.join(@dir, name)
   def read_only?(block) = block.code.match?(/^galera-ctl (status|backup list|backup transactions|sql -e 'SELECT).*\n\z/)
+
+  # Cuts a long progress log down to its last message.
+  def shorten(output) = output.lines.size > 40 ? "[...]\n#{output[output.rindex(/^\S/)..]}" : output
 
   def run_until(block, pattern)
     output = run_block(block)
@@ -77,6 +80,9 @@ class GuideReader
     in [:ssh, 'sudo -i'] then @sessions << :root
     in [:root, /\A(umask |cd |\w+=)/] then @shell_setup << line
     in [:root, %r{/mariadb -h (?!.*( -e | < ))}] then @sessions << :sql and @sql_client = line
+    # The client prints tables only on a terminal.
+    in [:root, /\Agalera-ctl sql /] then return on_vm("script -qec #{line.shellescape} /dev/null").delete("\r")
+    in [:root, %r{/mariadb -h .* -e }] then return on_vm("#{line} --table")
     in [:root, _] then return on_vm(line)
     else raise "cannot run this in a #{@sessions.last} session: #{line}"
     end

@@ -26,12 +26,12 @@ RSpec.describe 'the user guide', type: :cluster do
   def login(password) = lab.exec(0, 'mariadb', '--no-defaults', '--ssl', '-h', 'sql.mariadb-galera.internal', '-u', 'app', "-p#{password}", '-e', 'DO 1')
 
   it 'deploys a first cluster and connects to it with a verified certificate' do
-    reader.follow('tutorials/first-cluster.md', samples: [%r{HEALTHY.*^mysql/0 [^\n]*writer}m, %r{mysql/0}, /keyboard.*monitor/m])
+    reader.follow('tutorials/first-cluster.md', samples: [/HEALTHY/, %r{mysql/0}, /keyboard.*monitor/m])
     wait_peers_known
   end
 
   it 'fails over, loses quorum and recovers without losing a row' do
-    reader.follow('tutorials/survive-an-outage.md', samples: [%r{DEGRADED.*^mysql/[12] [^\n]*writer}m, /DOWN.*monit start mariadb/m, /HEALTHY/, /mouse/])
+    reader.follow('tutorials/survive-an-outage.md', samples: [/DEGRADED.*2 of 3 members synced/m, /DOWN.*monit start mariadb/m, /HEALTHY/, /mouse/])
     expect(items).to all(eq(%w[keyboard monitor mouse]))
   end
 

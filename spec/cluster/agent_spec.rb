@@ -56,31 +56,31 @@ RSpec.describe 'the agent API', type: :cluster do
     expect(wrong.out).to eq('401')
   end
 
-  it 'serves a status page that renders in a browser, and rejects cross-origin commands' do
-    wait('the status page to show Healthy') { http(0, '/page').last.then { |it| it.include?('galera: Healthy') && it.include?('Votes: 3 of 3') } }
-    wait('the status page to list events for each member') { http(0, '/page').last.split('<section').grep(/wsrep state: Synced/).size == 3 }
+  it 'serves a dashboard that renders in a browser, and rejects cross-origin commands' do
+    wait('the dashboard to show Healthy') { http(0, '/page').last.then { |it| it.include?('galera: HEALTHY') && it.include?('Votes: 3 of 3') } }
+    wait('the dashboard to list events') { http(0, '/page').last.match?(%r{</time> <b>mysql/\d</b>}) }
     agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
     browser = ['ip', 'netns', 'exec', lab.client_namespace, 'timeout', (60 * Lab::TIMEOUT_FACTOR).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
                '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
-    page = wait('the browser to show Healthy') { Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: Healthy</title>') } }
-    expect(page).to include('<h3>mysql/2</h3>', '<th scope="row">one VM</th><td>continues</td>', 'Connectivity')
+    page = wait('the browser to show Healthy') { Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: HEALTHY</title>') } }
+    expect(page).to include('<th scope="row">mysql/2</th>', '<td>one VM</td><td>continues</td>', '<dd>3 of 3</dd>')
     pid = lab.mariadbd(0)
     sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])
 
     rows(2, 'SET GLOBAL wsrep_desync = ON')
-    wait('the status page to show the desync') { http(0, '/page').last.include?('wsrep_desync') }
+    wait('the dashboard to show the desync') { http(0, '/page').last.include?('wsrep_desync') }
     live = wait('the browser to show Degraded') do
-      Lab.run!(*browser, "#{agent}/page?live").then { |it| it if it.match?(%r{<title>galera: Degraded</title>.*wsrep_desync}m) }
+      Lab.run!(*browser, "#{agent}/page?live").then { |it| it if it.match?(%r{<title>galera: DEGRADED</title>.*wsrep_desync}m) }
     rescue Lab::Error
       nil # the page reloaded before a slow browser had finished
     end
     reload = '<meta http-equiv="refresh" content="10">'
     expect([page, live].map { |it| it.include?(reload) }).to eq([false, true])
-    # The agent forbids scripts, so measure a copy of the page. Preformatted text keeps its width and scrolls in its own box.
+    # The Content-Security-Policy forbids other scripts, so measure a copy of the page.
     File.write("#{lab.dir}/page.html", live.sub(reload, '') + <<~HTML)
       <script>
-        const wide = [...document.querySelectorAll(':not(pre)')].filter(it => it.checkVisibility() && it.scrollWidth > it.clientWidth)
+        const wide = [...document.querySelectorAll('*')].filter(it => it.checkVisibility() && it.scrollWidth > it.clientWidth)
         document.title = `wider than ${innerWidth}: [${wide.map(it => it.tagName)}]`
       </script>
     HTML

@@ -483,11 +483,11 @@ paths:
         "401": *unauthorized
   /page:
     get:
-      summary: Get an HTML status page with the agent's latest diagnosis and forecast
+      summary: Get the web dashboard, which shows the agent's latest poll of the cluster
       parameters:
       - {name: live, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: Reload the page every 10 s}
       responses:
-        "200": {description: A self-contained HTML document without scripts, content: {text/html: {schema: {type: string, pattern: "^<!DOCTYPE html>"}}}}
+        "200": {description: A self-contained HTML document, content: {text/html: {schema: {type: string, pattern: "^<!DOCTYPE html>"}}}}
         "401": *unauthorized
         "403": {description: The request has an Origin header, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
         "503": *unavailable

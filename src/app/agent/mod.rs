@@ -5,16 +5,16 @@
 //! - [`server`]: routing, the observer thread, health checks and command forwarding.
 //! - `cluster_poller`, `fallback_health`: background threads that poll the other members.
 //! - `client_drain`, `maintenance`: client draining for switchovers, and maintenance mode records.
-//! - `metrics`, `status_page`, `report`, `relay`: read-only endpoints.
+//! - `metrics`, `dashboard`, `report`, `relay`: read-only endpoints.
 //! - `cf_compat`: routes compatible with Cloud Foundry's galera-agent.
 
 mod cf_compat;
 mod client_drain;
 mod cluster_poller;
+mod dashboard;
 mod fallback_health;
 mod maintenance;
 mod metrics;
 mod relay;
 mod report;
 pub mod server;
-mod status_page;

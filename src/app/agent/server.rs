@@ -44,7 +44,7 @@ use super::client_drain::{self, ProxyStatusAndDrainTracker};
 use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
 use super::fallback_health::ServingPeerMonitor;
 use super::maintenance::{self, MaintenanceManager};
-use super::{cf_compat, metrics, relay, report, status_page};
+use super::{cf_compat, dashboard, metrics, relay, report};
 
 /// Maximum interval between observations. A request can trigger one sooner.
 const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
@@ -140,7 +140,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(routes::MAINTENANCE_OVERRIDE, post(maintenance::handle_maintenance_override))
         .route("/mysql_status", get(cf_compat::handle_mysql_status))
         .route("/sequence_number", get(cf_compat::handle_sequence_number))
-        .route(routes::STATUS_PAGE, get(status_page::handle_status_page))
+        .route(routes::STATUS_PAGE, get(dashboard::handle_dashboard))
         .merge(metrics::routes())
         .layer(from_fn(enforce_request_timeout));
     // Cloud Foundry clients expect these routes to block until the work is done. Each has its own timeout.

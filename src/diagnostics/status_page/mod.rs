@@ -7,7 +7,6 @@
 mod color;
 mod connectivity;
 pub mod json;
-pub mod labels;
 mod member_tables;
 mod most_advanced;
 pub mod overview;

@@ -2,13 +2,13 @@
 # levels and fields from the source code. If the code chooses the level at run time, the text must say how.
 All programs:
   PROGRAM.already_running: The program was started while another copy was running. The new copy exits.
-  PROGRAM.failed: The program exits because of an error.
+  PROGRAM.failed: The program is exiting because of an error.
   PROGRAM.started: The program has started.
   certificates.reload_failed: Changed TLS certificates could not be loaded.
   certificates.reloaded: Changed TLS certificates were loaded without a restart.
-  config.unusable: A job is being stopped although its configuration cannot be read.
+  config.unusable: A job's configuration could not be read while the job was being stopped. The stop continues.
   hook.failed: An operator hook failed or timed out.
-  hook.output: An operator hook printed this line.
+  hook.output: An operator hook printed a line of output.
   hook.succeeded: An operator hook succeeded.
   journal.failed: An event could not be written to the journal.
   server.query_failed: "`galera-ctl upgrade-check` could not query `mariadbd`."
@@ -18,28 +18,28 @@ All programs:
   data.fsync_failed: The files of an SST could not be flushed to disk.
   data.fsynced: The files of an SST were flushed to disk.
   datadir.initialized: The supervisor created an empty data directory.
-  donor.chosen: Only the listed members may be the donor, because the others are blocked, lack tables or run a newer MariaDB.
+  donor.chosen: The supervisor restricted the choice of donor to the listed members. The other members are blocked, are missing tables or run a newer MariaDB version.
   donor.incomplete: Every usable donor is missing tables.
-  donor.preferred: The listed members are tried first as the donor.
+  donor.preferred: The supervisor asked Galera to prefer the listed members as donors.
   error_log.fsync_failed: MariaDB's error log could not be flushed to disk.
   mariadbd.adopted: The supervisor took over a `mariadbd` that was already running.
   mariadbd.started: The supervisor started `mariadbd`.
   position.found: The supervisor finished checking the position of the data on disk.
   position.regressed: The position on disk is lower than a position that this member reached earlier. The disk has lost transactions.
   position_recovery.killed: Another process killed the position recovery. The supervisor retries.
-  post_sync.failed: A step after the member became Synced failed, such as creating the seeded users.
+  post_sync.failed: The member became Synced, but a later step failed, such as creating the seeded users.
   seeded: The supervisor applied changes to the seeded databases and users.
-  sql.open: "`mariadbd` accepts SQL connections."
-  sst.aborted: This donor aborted an SST that had stalled.
+  sql.open: "`mariadbd` has started to accept SQL connections."
+  sst.aborted: This member was the donor of an SST, and aborted the SST because it had stalled.
   sst.cleanup_failed: The PID files of an earlier SST could not be removed.
   sst.orphaned: The supervisor killed SST processes that an earlier `mariadbd` left behind.
-  start.decided: The supervisor decided whether to join, bootstrap or wait. ERROR if an operator must act. WARN if no bootstrap is provably safe, all donors are blocked or a restart is delayed. Otherwise INFO.
+  start.decided: The supervisor decided whether to join, bootstrap or wait. The level is ERROR if an operator must act. It is WARN if no bootstrap is provably safe, all donors are blocked or a restart is delayed. Otherwise, the level is INFO.
   start.open_files_limited: The limit on open files is lower than requested.
   state.rebuilt: The member state file was unreadable and has been rebuilt.
   state.save_failed: The member state file could not be written.
   step.failed: A local step failed, for example because a disk is full. A running `mariadbd` keeps running.
   synced: The member is Synced in a primary component.
-  tc_log.quarantined: A corrupt `tc.log` was moved away so that `mariadbd` can start.
+  tc_log.quarantined: A corrupt `tc.log` was quarantined so that `mariadbd` can start.
   upgrade.corrupt_tables_dropped: The supervisor dropped corrupt system tables so that `mariadb-upgrade` can recreate them.
   upgrade.done: "`mariadb-upgrade` finished."
   upgrade.failed: The upgrade of the system tables failed.
@@ -55,21 +55,21 @@ All programs:
   auto_bootstrap.started: This member started to coordinate an automatic bootstrap.
   auto_bootstrap.succeeded: An automatic bootstrap finished.
   bootstrap.manual: The supervisor detected a bootstrap that this release did not perform.
-  coordinator.member_status: One row of the member table on which an automatic bootstrap is based.
+  coordinator.member_status: An automatic bootstrap logged the status of one member, as a row of its member table.
   coordinator.step: An automatic bootstrap made progress.
   epoch_history.replaced: This member was started manually, and adopted the epoch history of the members that it joined.
   fence.expired: A fence expired before its coordinator released it.
   fence.granted: An operation such as a bootstrap fenced this member.
   fence.released: An operation released its fence on this member.
   fence.unreadable: The stored fence could not be read.
-  incident.save_failed: The incident report before a recovery could not be saved. The recovery continues.
+  incident.save_failed: An incident report could not be saved before a recovery. The recovery continues.
   maintenance.override: An operator allowed this member to start during maintenance mode.
   operation.start: The operation that fenced this member told the member to start.
   promoted: The running member became primary without a restart.
   promotion.aborted: The supervisor stopped trying to make the running member primary.
   promotion.refused: Galera refused to make the running member primary. The supervisor retries.
   quorum.lost: The member has no quorum and rejects queries. The fields list the peers that are unreachable or stopped.
-  recovery.waiting: The member has no quorum and waits for the given reason. ERROR if an operator must act. WARN if no bootstrap is provably safe. Otherwise INFO.
+  recovery.waiting: The member has no quorum and is waiting. The log entry gives the reason. The level is ERROR if an operator must act, WARN if no bootstrap is provably safe, and INFO otherwise.
   request.canceled: A request to the supervisor timed out before the supervisor handled it.
   request.failed: A request to the supervisor failed.
 
@@ -87,12 +87,12 @@ All programs:
   gra_log_cleanup.failed: Old `GRA_*.log` files could not be deleted.
 
 "Supervisor: stop":
-  leave: The member starts to leave the cluster.
+  leave: The member has started to leave the cluster.
   leave.clients_disconnected: Some clients were still connected when the drain ended.
   leave.isolate_failed: The member could not isolate itself before it stopped.
-  leave.isolated: The member isolates itself before it stops, so that joiners without complete data do not stay primary.
+  leave.isolated: The member isolated itself from the cluster before stopping. This prevents joiners that have incomplete data from remaining primary.
   leave.marker_write_failed: The file that records the isolation could not be updated.
-  leave.notify_failed: A peer could not be told that this member left. This is expected if the peer is stopped.
+  leave.notify_failed: This member could not notify a peer that it has left the cluster. This is expected if the peer is stopped.
   leave.retried: An attempt to isolate the member failed. The supervisor retries.
   leave.transfer_aborted: The supervisor aborted an incoming state transfer in order to stop.
   mariadbd.crashed: "`mariadbd` exited unexpectedly."
@@ -106,18 +106,18 @@ All programs:
 Agent:
   agent.accept_failed: The HTTP server could not accept a connection.
   agent.listening: The agent's HTTP server is ready.
-  diagnosis.changed: Two polls confirmed a new cluster diagnosis. INFO if the cluster is healthy or new. WARN if the cluster is degraded or recovering. Otherwise ERROR.
+  diagnosis.changed: The cluster diagnosis changed, and a second poll confirmed the change. The level is INFO if the cluster is healthy or new, WARN if it is degraded or recovering, and ERROR otherwise.
   draining.changed: The proxies were told to stop or resume sending new clients to this member.
-  health.changed: The member's health check result changed. ERROR for faults such as lost quorum, inconsistent data or stalled writes. WARN if a running `mariadbd` is otherwise unusable. INFO for a normal start or stop.
+  health.changed: The member's health check result changed. The level is ERROR for faults such as lost quorum, inconsistent data or stalled writes. It is WARN if `mariadbd` is running but unusable for another reason, and INFO for a normal start or stop.
   hook.spawn_failed: The `on-diagnosis` hooks could not be started.
-  maintenance.expired: Maintenance mode is still on after its planned end.
-  maintenance.file_quarantined: An unreadable maintenance file was moved away and replaced.
+  maintenance.expired: Maintenance mode is still on, although its planned end time has passed.
+  maintenance.file_quarantined: An unreadable maintenance file was quarantined and replaced.
   maintenance.off: Maintenance mode was turned off.
   maintenance.on: Maintenance mode was turned on. Automatic recovery is paused.
   maintenance.save_failed: The maintenance file could not be written.
   schema.read_failed: The agent could not read the table definitions that it compares between members.
-  session.kill_failed: An idle session that blocks the cluster could not be ended.
-  session.killed: The agent ended an idle session whose table lock blocked the cluster.
+  session.kill_failed: The agent could not kill an idle session that is blocking the cluster.
+  session.killed: The agent killed an idle session whose table lock blocked the cluster.
 
 Proxy:
   proxy.adopted: The proxy took over an HAProxy that was already running.
@@ -125,41 +125,41 @@ Proxy:
   proxy.full_cleared: A port is below its connection limit again.
   proxy.haproxy_exited: HAProxy exited unexpectedly. monit restarts the proxy.
   proxy.killed: HAProxy did not stop in time and was killed.
-  proxy.peer_down: Another proxy is disconnected, so the two proxies can choose different writers.
+  proxy.peer_down: This proxy has no connection to another proxy, so the two proxies might choose different writers.
   proxy.peer_up: Another proxy has reconnected.
   proxy.peers_update_failed: The list of the other proxies' addresses could not be updated.
   proxy.peers_updated: The list of the other proxies' addresses changed.
   proxy.poll_failed: HAProxy's admin socket did not respond. This is expected briefly during a start or reload.
-  proxy.sessions_close_failed: Sessions on the wrong member could not be closed.
-  proxy.sessions_closed: The proxy closed sessions that were on the wrong member after the writer changed.
-  proxy.starting: The proxy starts HAProxy with the given writer.
-  proxy.stopping: The proxy stops HAProxy.
-  proxy.writer: The writer changed. WARN for a failover. Otherwise INFO.
+  proxy.sessions_close_failed: After the writer changed, the proxy could not close sessions that were connected to the wrong member.
+  proxy.sessions_closed: After the writer changed, the proxy closed sessions that were connected to the wrong member.
+  proxy.starting: The proxy is starting HAProxy. The log entry shows the initial writer.
+  proxy.stopping: The proxy is stopping HAProxy.
+  proxy.writer: The writer changed. The level is WARN for a failover, and INFO otherwise.
   proxy.writer_change_failed: The proxy could not set the new writer during a switchover.
-  proxy.writer_save_failed: The writer could not be saved for the next start.
+  proxy.writer_save_failed: The proxy could not save the name of the current writer, which it reads at its next start.
 
 Arbitrator:
   arbitrator.api_failed: The arbitrator's HTTP server stopped. The arbitrator keeps voting.
   arbitrator.decided: The arbitrator decided whether to join, stay or leave.
-  arbitrator.step_failed: The arbitrator could not start or stop `garbd`, and retries.
+  arbitrator.step_failed: The arbitrator could not start or stop `garbd`. It will try again.
   garbd.adopted: The arbitrator took over a `garbd` that was already running.
   garbd.exited: "`garbd` exited unexpectedly."
   garbd.killed: The arbitrator killed `garbd` instead of stopping it gracefully.
   garbd.started: The arbitrator started `garbd`.
-  garbd.stopping: The arbitrator stops `garbd`.
+  garbd.stopping: The arbitrator is stopping `garbd`.
 
 Backup:
   backup.binlog_unreadable: A local binlog could not be read.
   backup.done: A scheduled backup or verification succeeded.
-  backup.due: A scheduled backup or verification starts.
+  backup.due: A scheduled backup or verification is starting.
   backup.failed: A scheduled backup or verification failed.
   backup.leftovers_removed: The backup job tried to remove the temporary files of an interrupted task.
   backup.list_failed: The backups in the repository could not be listed.
   backup.spawn_failed: A scheduled backup or verification could not be started.
-  backup.status_write_failed: The backup status could not be written for the agent.
-  binlog_archive.active: This member archives the cluster's binlogs.
+  backup.status_write_failed: The backup job could not write the status file that the agent reads.
+  binlog_archive.active: This member is now archiving the cluster's binlogs.
   binlog_archive.failed: This member failed to archive binlogs.
-  binlog_archive.paused: This member cannot archive binlogs, usually until the next full backup.
-  binlog_archive.standby: This member does not archive binlogs, because another member does or this member is not ready.
-  chown.failed: A backup directory could not be prepared as root. This is expected on some network file systems.
+  binlog_archive.paused: This member cannot archive binlogs at the moment. Archiving usually resumes after the next full backup.
+  binlog_archive.standby: This member is not archiving binlogs. Either another member is archiving them, or this member is not ready.
+  chown.failed: The backup job could not set up a backup directory while running as root. This is expected on some network file systems.
   scratch.orphaned: The backup job killed a temporary `mariadbd` that an earlier task left behind.

@@ -188,8 +188,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
     status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo the restore') } }
     expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data')
     expect(ctl(0, 'diagnose', '--once').text).to include("#{BackupHelpers::RUN} restore")
-    first, second = status.out.scan(%r{^ +(galera-ctl (?:bootstrap|rejoin) .*)$}).flatten
-    lab.exec(2, *first.split, limit: 120)
+    first, second = status.out.scan(%r{^ +(galera-ctl (?:bootstrap|rejoin) .*?)(?: &&)?$}).flatten
+    expect_success(lab.exec(2, *first.split, limit: 120))
     wait('mysql/2 to refuse to join') { supervisor(2)&.dig('join_refusal') }
     expect_success(lab.exec(2, *second.split))
     expect_ledger(ledger.dup)

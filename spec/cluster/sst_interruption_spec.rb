@@ -188,10 +188,10 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(lab.sql(2, 'SELECT * FROM ledger.intact').out.strip).to eq('1')
     # Run the repair commands that diagnose prints.
     output = ctl(0, 'diagnose').out
-    commands = output.match(/monit stop mariadb\n\s+(cd \S+)\n\s+(runuser .*)\n\s+monit start mariadb/)
+    commands = output[/monit stop mariadb &&\n((?:.* &&\n)+)\s+monit start mariadb/, 1]
     expect(commands).not_to be_nil, output
     lab.stop(1)
-    expect(lab.exec(1, 'bash', '-c', commands.captures.join('; '))).to be_ok
+    expect(lab.exec(1, 'bash', '-c', "#{commands} true")).to be_ok
     lab.start(1)
     wait_healthy(limit: 240)
     expect(lab.sql(1, 'SELECT * FROM ledger.intact').out.strip).to eq('1')

@@ -26,11 +26,16 @@ impl OperatorInstruction {
         if commands.is_empty() { self.text.clone() } else { format!("{}: {}", self.text, commands.join(" and ")) }
     }
 
+    /// Returns the commands as lines to paste into a shell. A chain of commands is broken after each `&&`.
+    pub fn command_lines(&self) -> impl Iterator<Item = &str> {
+        self.commands.iter().flat_map(|command| command.split_inclusive(" && ")).map(str::trim_end)
+    }
+
     /// Renders the wrapped text after `label`, followed by each command on its own indented line.
     pub fn render_lines(&self, label: &str) -> Vec<String> {
         let end = if self.commands.is_empty() { '.' } else { ':' };
         let text = wrap_after_prefix(label, &format!("{}{end}", self.text));
         let indent = " ".repeat(label.chars().count() + 2);
-        std::iter::once(text).chain(self.commands.iter().map(|command| format!("{indent}{command}"))).collect()
+        std::iter::once(text).chain(self.command_lines().map(|line| format!("{indent}{line}"))).collect()
     }
 }

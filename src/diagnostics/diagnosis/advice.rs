@@ -347,9 +347,8 @@ impl OperatorStep {
                 .map(|name| ShellCommand { member: Some(name.clone()), command_line: command_line.to_owned() })
                 .collect()
         };
-        let all_on_each = |names: &[String], command_lines: &[&str]| {
-            command_lines.iter().flat_map(|command_line| on_each(names, command_line)).collect()
-        };
+        // Operators paste a step as a whole, so a failed command must stop the ones after it.
+        let chain_on_each = |names: &[String], commands: &[&str]| on_each(names, &commands.join(" && "));
         match self {
             OperatorStep::RunBootstrapErrand(member) => anywhere(&errand_command("bootstrap", member)),
             OperatorStep::StartAllJobs => anywhere("bosh start"),
@@ -362,7 +361,7 @@ impl OperatorStep {
                 on_each(std::slice::from_ref(member), &format!("{SQL_CLIENT_COMMAND} -e '{statement}'"))
             }
             OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
-            OperatorStep::StopStaleMembers(names) => all_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
+            OperatorStep::StopStaleMembers(names) => chain_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
             OperatorStep::StartJobs(names) | OperatorStep::FixMembers { names, unsupervised: true, .. } => {
                 on_each(names, MONIT_START_COMMAND)
             }
@@ -371,7 +370,7 @@ impl OperatorStep {
                 | MemberCode::StateUuidMismatch
                 | MemberCode::UnknownPosition
                 | MemberCode::Inconsistent => on_each(names, REJOIN_COMMAND),
-                MemberCode::TableMissing => all_on_each(names, &FORCE_SST_COMMANDS),
+                MemberCode::TableMissing => chain_on_each(names, &FORCE_SST_COMMANDS),
                 MemberCode::MemberCrashLoop => on_each(names, "monit restart mariadb"),
                 MemberCode::MemberLost => anywhere("bosh cck"),
                 _ => Vec::new(),
@@ -389,7 +388,7 @@ impl OperatorStep {
             }
             OperatorStep::UndoRestore(InterruptedRestore { member, peer_with_all_commits: Some(other), .. }) => {
                 let bootstrap = format!("{BOOTSTRAP_COMMAND} {other} --accept-missing {member}");
-                all_on_each(std::slice::from_ref(member), &[&bootstrap, ABANDON_DATA_COMMAND])
+                chain_on_each(std::slice::from_ref(member), &[&bootstrap, ABANDON_DATA_COMMAND])
             }
             OperatorStep::FinishRestore(_) | OperatorStep::UndoRestore(_) => Vec::new(),
             OperatorStep::DefaultForCode(_)
@@ -641,9 +640,11 @@ pub(super) fn needs_operator(code: MemberCode) -> bool {
 const MONIT_START_COMMAND: &str = "monit start mariadb";
 /// Commands that force an SST by restarting a member without its data directory. Needed because a Synced member refuses
 /// to abandon its data. The move runs as `vcap`, which owns the directory and could otherwise make root follow a
-/// symlink.
-const FORCE_SST_COMMANDS: [&str; 4] = [
+/// symlink. `monit stop` returns before the processes have exited.
+const FORCE_SST_COMMANDS: [&str; 6] = [
     "monit stop mariadb",
+    "while pgrep -x galera-start; do sleep 1; done",
+    "while pgrep -x mariadbd; do sleep 1; done",
     "cd /var/vcap/store/mariadb",
     "runuser -u vcap -- mv -T data data.abandoned-for-sst",
     MONIT_START_COMMAND,
@@ -803,10 +804,7 @@ fn member_advice(code: MemberCode) -> &'static str {
         MemberCode::IdentityMismatch => "check DNS and the member addresses",
         MemberCode::DiskFull => "free or enlarge its disk",
         MemberCode::WritesStalled => "wait for the running statement to finish",
-        MemberCode::TableMissing => {
-            "replace its data by SST from a member that has the table. Run these as root on its VM; after the first \
-             command, wait until mariadbd has exited"
-        }
+        MemberCode::TableMissing => "replace its data by SST from a member that has the table. Run as root on its VM",
         MemberCode::MemberDown => "/var/vcap/sys/log/mariadb/galera-start.log on its VM shows what it is waiting for",
         MemberCode::MemberCrashLoop => {
             "read its mariadb.err.log. If its data is the cause, `galera-ctl rejoin --abandon-data` on its VM \

@@ -81,7 +81,7 @@ impl ClusterOverview {
         let awaited = peers.iter().filter(|peer| peer.observation().is_none_or(|o| o.supervisor.status().is_none()));
         let awaited: Vec<String> = awaited.map(|peer| peer.member.name.clone()).collect();
         let steps = advice.first_step_instructions().into_iter().filter(|_| is_incident).map(|step| NextStep {
-            command: (!step.commands.is_empty()).then(|| step.commands.join("\n")),
+            command: (!step.commands.is_empty()).then(|| step.command_lines().collect::<Vec<_>>().join("\n")),
             text: step.text,
         });
         let warnings = diagnosis.warnings.iter().map(|w| WarningRow { code: w.code(), message: w.to_string() });
@@ -185,7 +185,7 @@ impl fmt::Display for MemberRole {
 pub struct NextStep {
     /// The instruction without final punctuation. It says on which VM to run `command`.
     pub text: String,
-    /// One shell command per line.
+    /// Shell commands, one per line. A line ends with `&&` if the next command must not run after a failure.
     pub command: Option<String>,
 }
 

@@ -1,5 +1,7 @@
 //! Tests of the operator advice as values, independent of its wording.
 
+use protocol::backup::restore_rules::InterruptedRestore;
+use protocol::operator_instruction::OperatorInstruction;
 use protocol::types::disk_usage::DiskUsage;
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::WriteStall;
@@ -147,6 +149,45 @@ fn fix_commands_target_the_affected_member() {
         let commands =
             OperatorStep::FixMembers { names: member_names(&[2]), code, unsupervised: false }.shell_commands();
         assert!(!commands.is_empty() && commands.iter().all(|c| c.member.as_deref() == Some("mysql/2")), "{code:?}");
+    });
+}
+
+#[test]
+fn pasted_step_stops_at_the_first_failed_command() {
+    let restore = InterruptedRestore {
+        member: "mysql/2".into(),
+        backup: "backup".into(),
+        peer_with_all_commits: Some("mysql/0".into()),
+    };
+    let names = member_names(&[2]);
+    let rows = [
+        (
+            OperatorStep::FixMembers { names: names.clone(), code: MemberCode::TableMissing, unsupervised: false },
+            vec![
+                "monit stop mariadb &&",
+                "while pgrep -x galera-start; do sleep 1; done &&",
+                "while pgrep -x mariadbd; do sleep 1; done &&",
+                "cd /var/vcap/store/mariadb &&",
+                "runuser -u vcap -- mv -T data data.abandoned-for-sst &&",
+                "monit start mariadb",
+            ],
+        ),
+        (
+            OperatorStep::StopStaleMembers(names),
+            vec![
+                "cd /var/vcap/store/mariadb/data &&",
+                "runuser -u vcap -- mv -T gvwstate.dat gvwstate.dat.old &&",
+                "pkill -KILL -x mariadbd",
+            ],
+        ),
+        (
+            OperatorStep::UndoRestore(restore),
+            vec!["galera-ctl bootstrap mysql/0 --accept-missing mysql/2 &&", "galera-ctl rejoin --abandon-data"],
+        ),
+    ];
+    check_all_rows(rows, |(step, expected)| {
+        let instruction = OperatorInstruction::new(String::new(), &step.shell_commands());
+        assert_eq!(instruction.command_lines().collect::<Vec<_>>(), expected);
     });
 }
 

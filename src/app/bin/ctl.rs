@@ -126,7 +126,8 @@ enum CtlSubcommand {
     /// healthy cluster, and is safe to run again.
     ///
     /// If transactions could be lost, the command refuses and prints the arguments that force the bootstrap. A forced
-    /// bootstrap exits with 0 when all members that you did not exclude have joined.
+    /// bootstrap exits with 0 if every member has joined, apart from excluded members that do not try to
+    /// join. A member that stalls or crashes while joining makes the command fail.
     #[command(after_help = examples(&[
         ("Show what a bootstrap would do", "galera-ctl bootstrap --dry-run"),
         ("Start from mysql/0 after mysql/2 was lost", "galera-ctl bootstrap mysql/0 --accept-missing mysql/2"),

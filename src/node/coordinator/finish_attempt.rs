@@ -1,7 +1,7 @@
 //! Finishes a bootstrap attempt: builds the result, unfences the members and runs the operator's hooks.
 
 use host::operator_hooks::OperatorHookKind;
-use protocol::coordinator::{Coordinator, CoordinatorOutcome, FENCE_LEASE};
+use protocol::coordinator::{Coordinator, CoordinatorOutcome, FENCE_LEASE, JoinFailure};
 use protocol::exit_codes::ProgramExit;
 use protocol::member_table;
 use protocol::rules::bootstrap::BootstrapRefused;
@@ -64,12 +64,14 @@ impl CoordinatorRuntime {
             CoordinatorOutcome::Bootstrapped(new_cluster) => {
                 self.progress.advance_to_step(STEP_COUNT, "done");
                 let text = self.member_formatter().success_message(&new_cluster);
-                // A member that the operator excluded is not expected to join.
                 let is_excluded = |member: usize| {
                     let name = self.member_formatter().member_name(member);
                     self.force.as_ref().is_some_and(|force| force.accepts_loss_of(name))
                 };
-                let is_done = new_cluster.join_failures.iter().all(|(member, _)| is_excluded(*member));
+                let is_done = new_cluster
+                    .join_failures
+                    .iter()
+                    .all(|(member, failure)| is_expected_absence(failure, is_excluded(*member)));
                 (
                     if is_done { BootstrapExitReport::done(text) } else { BootstrapExitReport::failed(text) },
                     Some(new_cluster),
@@ -137,5 +139,32 @@ impl CoordinatorRuntime {
     /// Returns a formatter that describes members by their most recently polled status.
     pub(super) fn member_formatter(&self) -> MemberMessageFormatter<'_> {
         MemberMessageFormatter { cluster: &self.cluster, peers: &self.latest_peers }
+    }
+}
+
+/// Returns true if a member's absence from the new cluster is what the operator asked for. A member that tried to join
+/// and stalled or crashed is a failure, even if the operator excluded its data.
+fn is_expected_absence(failure: &JoinFailure, is_excluded: bool) -> bool {
+    match failure {
+        JoinFailure::Unreachable | JoinFailure::Excluded | JoinFailure::Refused(_) => is_excluded,
+        JoinFailure::Stalled(_) | JoinFailure::RepeatedCrashes(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::coordinator::JoinStall;
+
+    use super::*;
+
+    #[test]
+    fn excluded_member_that_stalls_or_crashes_fails_the_bootstrap() {
+        for failure in [JoinFailure::Unreachable, JoinFailure::Excluded, JoinFailure::Refused("ahead".into())] {
+            assert!(is_expected_absence(&failure, true) && !is_expected_absence(&failure, false), "{failure:?}");
+        }
+        let stall = JoinStall { duration: std::time::Duration::from_secs(30), excessive_starts: None };
+        for failure in [JoinFailure::Stalled(stall), JoinFailure::RepeatedCrashes(3)] {
+            assert!(!is_expected_absence(&failure, true), "{failure:?}");
+        }
     }
 }

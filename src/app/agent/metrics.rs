@@ -10,12 +10,12 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use diagnostics::forecast::FailureForecast;
+use diagnostics::status_page::overview::is_writer;
 use galera::global_status::GlobalStatus;
 use host::agent_api::routes;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::MemberHealth;
-use protocol::rules::switchover::{ProxyStatus, agreed_writer_index};
 use protocol::types::observation::{HostStatus, Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
 use protocol::types::position_status::PositionStatus;
 
@@ -49,13 +49,6 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
         }
     }
     writer
-}
-
-/// Returns whether all proxies use the member with this index as their writer. A failed member is not the writer,
-/// although the proxies name it until the next client connects.
-fn is_writer(index: u32, observation: &Observation, proxies: &[ProxyStatus]) -> bool {
-    agreed_writer_index(proxies) == Ok(Some(index))
-        && observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
 }
 
 fn write_health_metrics(writer: &mut MetricsWriter, health: &MemberHealth) {
@@ -240,21 +233,10 @@ fn write_process_metrics(writer: &mut MetricsWriter) {
 
 #[cfg(test)]
 mod tests {
-    use protocol::fixtures::{down_member, primary_member};
+    use protocol::fixtures::down_member;
     use protocol::types::arbitrator::ArbitratorPollResult;
 
     use super::*;
-
-    #[test]
-    fn writer_is_the_serving_member_that_all_proxies_name() {
-        let proxy =
-            |index| ProxyStatus { name: "proxy-0".into(), writer_index: Some(index), is_draining_member: false };
-        let serving = primary_member(1, 7, &[0, 1]);
-        assert!(is_writer(1, &serving, &[proxy(1), proxy(1)]));
-        assert!(!is_writer(1, &serving, &[proxy(0), proxy(0)]));
-        assert!(!is_writer(1, &serving, &[proxy(1), proxy(0)]));
-        assert!(!is_writer(1, &down_member(1, 7), &[proxy(1)]));
-    }
 
     // Covers: S21, K14
     #[test]

@@ -207,12 +207,17 @@ fn can_serve(observation: &Observation) -> bool {
     observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
 }
 
-/// Returns the member that all proxies use as their writer. `None` if there is no proxy, if the proxies disagree, or if
-/// that member has failed: a proxy chooses the next writer only when a client connects.
-pub fn current_writer(peers: &[PeerStatus]) -> Option<&Member> {
-    let index = agreed_writer_index(&proxy_statuses(peers)).ok()??;
-    let writer = peers.iter().find(|peer| peer.member.index == index)?;
-    writer.observation().is_some_and(can_serve).then_some(&writer.member)
+/// Returns true if all proxies use the member with this index as their writer. A failed member is not the writer,
+/// although the proxies name it until the next client connects.
+pub fn is_writer(index: u32, observation: &Observation, proxies: &[ProxyStatus]) -> bool {
+    agreed_writer_index(proxies) == Ok(Some(index)) && can_serve(observation)
+}
+
+fn current_writer(peers: &[PeerStatus]) -> Option<&Member> {
+    let proxies = proxy_statuses(peers);
+    let writer =
+        peers.iter().find(|peer| peer.observation().is_some_and(|o| is_writer(peer.member.index, o, &proxies)));
+    writer.map(|peer| &peer.member)
 }
 
 fn explain_missing_writer(peers: &[PeerStatus]) -> Option<String> {

@@ -48,7 +48,7 @@ impl StatusPage<'_> {
     /// Renders the page as text, wrapped at 80 columns except for words that are longer.
     pub fn render(&self, color: ColorMode) -> String {
         let diagnosis = self.diagnosis;
-        let mut page = color.style_by_verdict(diagnosis.class.into(), &wrap_indented("", &self.title()));
+        let mut page = color.style_by_verdict(diagnosis.into(), &wrap_indented("", &self.title()));
         let mut section = |heading: &str, lines: &[String]| {
             if !lines.is_empty() {
                 let _ = write!(page, "\n\n{}", color.style_heading(heading));

@@ -18,8 +18,8 @@ use serde::Serialize;
 use super::StatusPage;
 use crate::backup_summary::render_backup_line;
 use crate::diagnosis::{
-    ClusterCode, ClusterFinding, HealthClass, MemberCode, MemberDiagnosis, MemberFinding, SupervisorPresence,
-    WarningCode,
+    ClusterCode, ClusterFinding, Diagnosis, DiagnosisConfidence, HealthClass, MemberCode, MemberDiagnosis,
+    MemberFinding, SupervisorPresence, WarningCode,
 };
 
 /// The state of the cluster, in the order in which an operator reads it.
@@ -65,18 +65,19 @@ pub struct ClusterOverview {
 impl ClusterOverview {
     pub fn new(page: &StatusPage) -> ClusterOverview {
         let StatusPage { diagnosis, peers, .. } = *page;
-        let (verdict, advice) = (Verdict::from(diagnosis.class), &diagnosis.advice);
+        let (verdict, advice) = (Verdict::from(diagnosis), &diagnosis.advice);
         let is_incident = verdict != Verdict::Healthy;
         let primary = match find_primary_components(observations(peers)) {
             PrimaryComponents::One(primary) => Some(primary),
             PrimaryComponents::None | PrimaryComponents::Split(_) => None,
         };
-        let serving = primary.as_ref().filter(|_| matches!(verdict, Verdict::Healthy | Verdict::Degraded));
+        let serving =
+            primary.as_ref().filter(|_| matches!(diagnosis.class, HealthClass::Healthy | HealthClass::Degraded));
         let writer = current_writer(peers).map(|member| member.name.clone());
         let rows = peers.iter().zip(&diagnosis.members).map(|(peer, member)| MemberRow {
             role: member_role(peer, peers),
             lag: serving.and_then(|primary| transactions_behind(peer.observation()?, primary)),
-            ..member_row(peer, member, verdict)
+            ..member_row(peer, member, diagnosis.class)
         });
         let awaited = peers.iter().filter(|peer| peer.observation().is_none_or(|o| o.supervisor.status().is_none()));
         let awaited: Vec<String> = awaited.map(|peer| peer.member.name.clone()).collect();
@@ -90,7 +91,7 @@ impl ClusterOverview {
             version: server_versions(peers),
             verdict,
             code: diagnosis.code,
-            since: incident_start(page, verdict).filter(|_| is_incident),
+            since: incident_start(page).filter(|_| is_incident),
             summary: summarize(page, primary.as_ref(), writer.as_deref()),
             failures_tolerated: serving.and_then(|primary| failures_tolerated(page, primary)),
             writer_note: explain_missing_writer(peers).filter(|_| serving.is_some() && writer.is_none()),
@@ -115,16 +116,24 @@ impl ClusterOverview {
 pub enum Verdict {
     Healthy,
     Degraded,
-    /// No member is primary, or the cluster is unsafe to use, as in a split brain.
+    /// No client can write, or the cluster is unsafe to use, as in a split brain.
     Down,
     /// No agent is reachable.
     Unknown,
 }
 
-impl From<HealthClass> for Verdict {
-    fn from(class: HealthClass) -> Verdict {
-        match class {
+impl From<&Diagnosis> for Verdict {
+    /// Follows the health class, except that a primary component without writes is down. Its class stays `Degraded`,
+    /// because the classes for an outage tell scripts that the cluster needs a bootstrap.
+    fn from(diagnosis: &Diagnosis) -> Verdict {
+        let rejects_writes = match diagnosis.code {
+            ClusterCode::PrimaryNoUsableMember => true,
+            ClusterCode::PrimaryWritesStalled => diagnosis.confidence == DiagnosisConfidence::Certain,
+            _ => false,
+        };
+        match diagnosis.class {
             HealthClass::Healthy => Verdict::Healthy,
+            HealthClass::Degraded if rejects_writes => Verdict::Down,
             HealthClass::Degraded => Verdict::Degraded,
             HealthClass::DownRecoverable | HealthClass::DownNeedsOperator => Verdict::Down,
             HealthClass::Unreachable => Verdict::Unknown,
@@ -247,15 +256,15 @@ fn server_versions(peers: &[PeerStatus]) -> Option<String> {
     (!versions.is_empty()).then(|| join_names(versions.iter().map(String::as_str)))
 }
 
-fn incident_start(page: &StatusPage, verdict: Verdict) -> Option<String> {
+fn incident_start(page: &StatusPage) -> Option<String> {
     let members = page.diagnosis.members.iter();
     let longest_stall = members.clone().filter_map(|member| match &member.finding {
         MemberFinding::WritesStalled(stall) => Some(stall.stalled_secs),
         _ => None,
     });
     // A member without a supervisor has no timer, so the other members' timers must do.
-    let last_change =
-        || members.clone().filter_map(|member| member.age_secs).min().filter(|_| verdict == Verdict::Down);
+    let is_outage = matches!(page.diagnosis.class, HealthClass::DownRecoverable | HealthClass::DownNeedsOperator);
+    let last_change = || members.clone().filter_map(|member| member.age_secs).min().filter(|_| is_outage);
     let age_secs = page.diagnosis.age_secs.or(longest_stall.max()).or_else(last_change)?;
     let now = Timestamp::from(page.observed_at);
     let start = now.saturating_sub(Duration::from_secs(age_secs));
@@ -334,7 +343,7 @@ fn transactions_behind(observation: &Observation, primary: &PrimaryComponent) ->
 }
 
 /// Fills in the columns that depend on this member alone.
-fn member_row(peer: &PeerStatus, member: &MemberDiagnosis, verdict: Verdict) -> MemberRow {
+fn member_row(peer: &PeerStatus, member: &MemberDiagnosis, class: HealthClass) -> MemberRow {
     let observation = peer.observation();
     let disk_used_percent = observation.and_then(|o| {
         let total = o.host.total_bytes?;
@@ -352,10 +361,12 @@ fn member_row(peer: &PeerStatus, member: &MemberDiagnosis, verdict: Verdict) -> 
         lag: None,
         connections: observation.and_then(|o| o.client_connections),
         disk_used_percent,
-        detail: match verdict {
-            Verdict::Healthy => None,
-            Verdict::Degraded => (member.finding != MemberFinding::MemberOk).then(|| member.message()),
-            Verdict::Down | Verdict::Unknown => Some(outage_detail(peer, member)),
+        detail: match class {
+            HealthClass::Healthy => None,
+            HealthClass::Degraded => (member.finding != MemberFinding::MemberOk).then(|| member.message()),
+            HealthClass::DownRecoverable | HealthClass::DownNeedsOperator | HealthClass::Unreachable => {
+                Some(outage_detail(peer, member))
+            }
         },
     }
 }

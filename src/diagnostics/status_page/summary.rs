@@ -6,6 +6,7 @@ use protocol::types::cluster_topology::join_names;
 
 use super::ColorMode;
 use super::overview::{ClusterOverview, MemberRow, NextStep, Verdict};
+use crate::diagnosis::ClusterCode;
 
 /// Ways to shorten the screen, in the order in which they are tried. Each includes the earlier ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,10 +51,10 @@ struct Screen<'a> {
 
 impl Screen<'_> {
     fn render(&self) -> String {
-        let members = match self.overview.verdict {
-            Verdict::Healthy | Verdict::Degraded => [self.service_table(), self.member_notes()],
-            Verdict::Down | Verdict::Unknown => [self.outage_table(), Vec::new()],
-        };
+        let has_primary = matches!(self.overview.verdict, Verdict::Healthy | Verdict::Degraded)
+            || matches!(self.overview.code, ClusterCode::PrimaryNoUsableMember | ClusterCode::PrimaryWritesStalled);
+        let members =
+            if has_primary { [self.service_table(), self.member_notes()] } else { [self.outage_table(), Vec::new()] };
         let blocks = [self.header()].into_iter().chain(members).chain([self.steps(), self.footer()]);
         let blocks: Vec<String> = blocks.filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n")).collect();
         blocks.join(if self.is_dense() { "\n" } else { "\n\n" })
@@ -99,7 +100,7 @@ impl Screen<'_> {
         Column { heading, cells: cells.collect() }
     }
 
-    /// Renders the table of a cluster that serves clients. Columns are dropped if they do not fit, the address first.
+    /// Renders the table of a cluster with quorum. Columns are dropped if they do not fit, the address first.
     fn service_table(&self) -> Vec<String> {
         let number = |value: Option<u64>| value.map(|value| value.to_string());
         let mut columns = vec![
@@ -121,7 +122,7 @@ impl Screen<'_> {
         self.align(&columns)
     }
 
-    /// Renders the table of a cluster that is down, in which the detail replaces the columns about clients.
+    /// Renders the table of a cluster without quorum, in which the detail replaces the columns about clients.
     fn outage_table(&self) -> Vec<String> {
         let columns = [
             self.column("MEMBER", |row| Some(row.name.clone())),

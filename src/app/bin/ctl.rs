@@ -73,7 +73,7 @@ enum CtlSubcommand {
     #[command(after_help = examples(&[
         ("Open an interactive session", "galera-ctl sql"),
         ("Run one statement in the database shop", "galera-ctl sql -e 'SHOW TABLES' shop"),
-        ("Load a dump", "galera-ctl sql shop < orders.sql"),
+        ("List the sessions", "galera-ctl sql -e 'SHOW PROCESSLIST'"),
     ]))]
     Sql(SqlArgs),
     /// Make another member the writer

@@ -30,6 +30,7 @@ RSpec.describe 'Alert rules' do
   diagnosis = ->(code) { [members, { 'diagnosis{code="Healthy"}' => nil, %(diagnosis{code="#{code}"}) => 1 }] }
   warning = ->(code) { [members, { %(warning{code="#{code}"}) => 1 }] }
   vm_lost = ->(member) { [[members - [member], { %(peer_reachable{peer="#{member}",port="agent"}) => 0 }], [member, :gone]] }
+  hovering_latency = { 'disk_sync_seconds' => "#{'2.1 1.9 ' * 35}1.9" }
   no_servers = [proxies, servers[0]]
   no_archiver = ['mysql/2', { 'backup_binlog_archive_behind' => 1 }]
 
@@ -43,6 +44,11 @@ RSpec.describe 'Alert rules' do
     'a lock that stalls writes' => [[diagnosis['PrimaryWritesStalled']], ['GaleraWritesStalled']],
     'a full disk that stalls writes' => [[diagnosis['PrimaryWritesStalled'], ['mysql/1', { 'disk_fault' => 1, 'disk_free_bytes' => 0, **unhealthy['disk-fault'] }]], ['GaleraDiskFailing mysql/1']],
     'a very slow disk' => [[['mysql/1', { 'disk_sync_seconds' => 3 }]], ['GaleraDiskFailing mysql/1']],
+    'a disk latency around 2 seconds that stalls writes' => [[diagnosis['PrimaryWritesStalled'], ['mysql/1', hovering_latency]], ['GaleraWritesStalled']],
+    'a disk latency around 2 seconds on an unhealthy member' => [[['mysql/1', { **hovering_latency, **unhealthy['stopped'] }]], ['GaleraMemberDown mysql/1']],
+    'a degraded cluster whose members all pass their health checks' => [[diagnosis['Degraded']], ['GaleraClusterDegraded']],
+    'a missing table while a member is down' => [[diagnosis['Degraded'], ['mysql/0', { 'member_diagnosis{code="TableMissing"}' => 1 }], ['mysql/1', unhealthy['stopped']]],
+                                                 ['GaleraClusterDegraded', 'GaleraMemberDown mysql/1']],
     'a lost VM' => [[diagnosis['Degraded'], *vm_lost['mysql/1']], ['GaleraMemberDown mysql/1']],
     'a stopped member' => [[diagnosis['Degraded'], ['mysql/1', { 'supervisor_running' => 0, **unhealthy['stopped'] }]], ['GaleraMemberDown mysql/1']],
     'a member that is down for 4 minutes' => [[['mysql/1', { 'healthy' => '0x3 1' }]], []],

@@ -19,9 +19,6 @@ groups:
   - record: member:mariadb_galera_join_refused:bool
     expr: group by (deployment, cluster, member) (mariadb_galera_waiting_seconds{reason="operator"})
 
-  - record: member:mariadb_galera_disk_failing:bool
-    expr: group by (deployment, cluster, member) (mariadb_galera_disk_fault == 1 or mariadb_galera_disk_sync_seconds > 2)
-
   - record: member:mariadb_galera_crash_looping:bool
     expr: |
       group by (deployment, cluster, member) (
@@ -68,7 +65,7 @@ groups:
     expr: |
       group by (deployment, cluster) (mariadb_galera_diagnosis{code="PrimaryWritesStalled"})
       and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
-      unless on (deployment, cluster) member:mariadb_galera_disk_failing:bool
+      unless on (deployment, cluster) ALERTS{alertname="GaleraDiskFailing",alertstate="firing"}
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -122,8 +119,9 @@ groups:
       description: The member may have data that the cluster lacks. Run `galera-ctl rejoin` on it to see the choices.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraJoinRefused.md"
 
+  # Other alerts are suppressed only while this one fires. Its raw condition can flap, which would reset their timers.
   - alert: GaleraDiskFailing
-    expr: member:mariadb_galera_disk_failing:bool
+    expr: group by (deployment, cluster, member) (mariadb_galera_disk_fault == 1 or mariadb_galera_disk_sync_seconds > 2)
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -149,7 +147,7 @@ groups:
       and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
       unless on (deployment, cluster, member) member:mariadb_galera_inconsistent:bool
       unless on (deployment, cluster, member) member:mariadb_galera_join_refused:bool
-      unless on (deployment, cluster, member) member:mariadb_galera_disk_failing:bool
+      unless on (deployment, cluster, member) ALERTS{alertname="GaleraDiskFailing",alertstate="firing"}
       unless on (deployment, cluster, member) member:mariadb_galera_crash_looping:bool
     for: 5m
     labels: {severity: warning}
@@ -166,6 +164,23 @@ groups:
       summary: mariadbd keeps crashing on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
       description: mariadbd crashed three times in a row or within an hour. Check mariadb.err.log.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraMemberCrashLooping.md"
+
+  # Catches every unhealthy state that no other alert explains. No other alert ever explains a missing table.
+  - alert: GaleraClusterDegraded
+    expr: |
+      group by (deployment, cluster) (
+        mariadb_galera_member_diagnosis{code="TableMissing"}
+        or (
+          mariadb_galera_diagnosis{code!="Healthy"}
+          unless on (deployment, cluster) ALERTS{alertstate="firing",alertname=~"Galera(ClusterDown|SplitBrain|WritesStalled|MemberInconsistent|JoinRefused|DiskFailing|MemberDown|MemberCrashLooping|TooManyConnections)"}
+        )
+      )
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is degraded
+      description: A member has a problem that no other alert covers, such as a missing table. Run `galera-ctl status` for the reason.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraClusterDegraded.md"
 
   - alert: GaleraSupervisorDown
     expr: group by (deployment, cluster, member) (mariadb_galera_supervisor_running == 0 and mariadb_galera_healthy == 1)
@@ -206,7 +221,7 @@ groups:
         or mariadb_galera_disk_free_inodes < 10000
         or mariadb_galera_ephemeral_disk_free_bytes < 512 * 2^20
       )
-      unless on (deployment, cluster, member) member:mariadb_galera_disk_failing:bool
+      unless on (deployment, cluster, member) ALERTS{alertname="GaleraDiskFailing",alertstate="firing"}
     for: 5m
     labels: {severity: warning}
     annotations:

@@ -385,7 +385,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.monit(2, 'start', 'mariadb')
     wait_phase('mysql/2', 'waiting')
     lab.power_off(1)
-    expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([12, a_string_matching(%r{Automatic Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1 Caution Do not bootstrap manually})])
+    expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([12, a_string_matching(%r{Automatic Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1 Caution Bootstrap only with galera-ctl})])
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)
     lab.monit(1, 'start', 'mariadb')

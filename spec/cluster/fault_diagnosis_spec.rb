@@ -321,7 +321,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.isolate(2)
     [0, 1].each { |i| cut_group(2, i) }
     expect_diagnosis('MinorityOnly', 12, { 'mysql/2' => 'NonPrimary' }, from: 2,
-                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Caution Do not bootstrap/],
+                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Caution Bootstrap only with galera-ctl/],
                      screen: [/Status: DOWN since \d\d:\d\d:\d\d UTC. No reachable member has quorum/, %r{mysql/2 non-Primary \d+ running; rejects queries},
                               %r{mysql/0 unreachable \? no response}, %r{Automatic recovery is waiting for mysql/0, mysql/1\. 1\. .* bosh cck},
                               /galera-ctl bootstrap --dry-run/, %r{Runbook: docs/src/troubleshooting/codes/MinorityOnly.md}])
@@ -429,7 +429,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     start_all
     lab.instances.each { |i| wait_phase(i, 'waiting') }
     expect_diagnosis('AllDownMixed', 11, { 'mysql/0' => 'GvwstateUnreadable', 'mysql/2' => 'StaleMember' },
-                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Caution Do not bootstrap a member manually/])
+                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Caution Bootstrap only with the errand or galera-ctl/])
     expect(pids).to eq([nil, nil, nil])
     results = errand(0)
     expect(results.values.map(&:status)).to eq([0]), errand_output(results)

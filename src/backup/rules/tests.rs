@@ -547,6 +547,12 @@ fn restore_is_refused_without_consent_members_or_space() {
 }
 
 #[test]
+fn one_discarded_transaction_is_described_in_the_singular() {
+    assert_eq!(DiscardedData::SeqnoRange(9, 9).to_string(), "seqno 9: at most 1 transaction");
+    assert_eq!(DiscardedData::SeqnoRange(8, 9).to_string(), "seqno 8 to 9: at most 2 transactions");
+}
+
+#[test]
 fn restore_reports_the_data_it_discards() {
     let rows = [
         (reachable(down_member(0, 9)), None, DiscardedData::SeqnoRange(6, 9)),

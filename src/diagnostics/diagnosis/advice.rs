@@ -91,7 +91,7 @@ impl OperatorAdvice {
         instructions.join(". ")
     }
 
-    /// Returns what the operator must avoid, as a sentence that starts with "Do not", without the final period.
+    /// Returns what the operator must avoid, as one or two sentences without the final period.
     pub fn caution_text(&self) -> &'static str {
         self.prohibition.describe()
     }
@@ -497,6 +497,8 @@ pub enum ProhibitedAction {
     DeleteDataFiles,
     /// Bootstrapping manually, or sending SIGTERM to a `mariadbd` that is waiting for a primary component at startup.
     ManualBootstrapOrSigterm,
+    KillDdlSession,
+    InterruptSst,
 }
 
 impl ProhibitedAction {
@@ -508,8 +510,14 @@ impl ProhibitedAction {
             }
             ProhibitedAction::DeleteDataFiles => "Do not delete files in the data directory, and do not bootstrap",
             ProhibitedAction::ManualBootstrapOrSigterm => {
-                "Do not bootstrap a member manually (--wsrep-new-cluster). Do not send SIGTERM: mariadbd ignores it \
-                 while waiting, then obeys it in the middle of the recovery"
+                "Bootstrap only with the errand or galera-ctl. Do not send SIGTERM: mariadbd ignores it while waiting, \
+                 then obeys it in the middle of the recovery"
+            }
+            ProhibitedAction::KillDdlSession => {
+                "Do not kill a session that runs DDL, even if it waits: the members' schemas could end up different"
+            }
+            ProhibitedAction::InterruptSst => {
+                "Do not stop the donor or the joiner: the SST would restart. Do not bootstrap or stop a Synced member"
             }
         }
     }
@@ -663,10 +671,9 @@ fn describe_joins(stay: &[String], join: &[String]) -> String {
             .then(|| format!("{} {}", format_names(members), if members.len() == 1 { singular } else { plural }))
     };
     let Some(stay) = one_or_more(stay, "stays out until an operator acts", "stay out until an operator acts") else {
-        return "members join once they run and reach the others".into();
+        return JOIN_ACTION.into();
     };
-    let join =
-        one_or_more(join, "joins once it runs and reaches the others", "join once they run and reach the others");
+    let join = one_or_more(join, "joins when it is running and reachable", "join when they are running and reachable");
     std::iter::once(stay).chain(join).collect::<Vec<_>>().join("; ")
 }
 
@@ -731,13 +738,11 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
             "check the agents and the network to them",
             "Do not restart a member only because its agent is unreachable",
         ),
-        ClusterCode::DegradedToOne => (
-            "members join once they run and reach the others",
-            "bring the other members back",
-            "Do not stop the last member: no other member is serving",
-        ),
+        ClusterCode::DegradedToOne => {
+            (JOIN_ACTION, "bring the other members back", "Do not stop the last member: no other member is serving")
+        }
         ClusterCode::Degraded => (
-            "members join once they run and reach the others",
+            JOIN_ACTION,
             "check what each unhealthy member is waiting for",
             "Do not bootstrap or stop a Synced member while degraded",
         ),
@@ -747,12 +752,12 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         ClusterCode::MinorityOnly => (
             "members rejoin once the network is back",
             "check the network and the unreachable members: they may be serving clients",
-            "Do not bootstrap manually. Do not restart a running member: it would lose its place in the view",
+            "Bootstrap only with galera-ctl. Do not restart a running member: it would lose its place in the view",
         ),
         ClusterCode::NoPrimaryReachable => (
             "",
             "bring back each unreachable member: `bosh start` if its jobs are stopped, `bosh cck` if its VM is gone",
-            "Do not bootstrap manually (safe_to_bootstrap, pc.bootstrap): that skips all safety checks",
+            "Bootstrap only with galera-ctl: safe_to_bootstrap and pc.bootstrap skip all safety checks",
         ),
         ClusterCode::DivergentHistories => (
             "",
@@ -778,7 +783,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         | ClusterCode::NonPrimaryMixed => (
             "",
             CHECK_LOGS_ADVICE,
-            "Do not bootstrap a member manually (--wsrep-new-cluster): that skips all safety checks",
+            "Bootstrap only with the errand or galera-ctl: --wsrep-new-cluster skips all safety checks",
         ),
         ClusterCode::Unknown => {
             ("", CHECK_LOGS_ADVICE, "Do not bootstrap until you know which member is most advanced")
@@ -791,6 +796,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
     }
 }
 
+const JOIN_ACTION: &str = "missing members join when they are running and reachable";
 const WAIT_ADVICE: &str = "wait, then check again";
 const CHECK_LOGS_ADVICE: &str = "check galera-start.log and mariadb.err.log on every member";
 
@@ -800,7 +806,10 @@ fn member_advice(code: MemberCode) -> &'static str {
         MemberCode::MemberOk => "nothing",
         MemberCode::AgentUnreachable => "check its agent with `monit summary` on its VM, and the network to the agent",
         MemberCode::ObserverPartitioned => "check the network of this VM",
-        MemberCode::MemberLost => "check the network. If the VM is gone, recreate it",
+        MemberCode::MemberLost => {
+            "check the network. If the VM is gone, run this command and choose \"Recreate VM\", which keeps the \
+             persistent disk"
+        }
         MemberCode::IdentityMismatch => "check DNS and the member addresses",
         MemberCode::DiskFull => "free or enlarge its disk",
         MemberCode::WritesStalled => "wait for the running statement to finish",
@@ -811,10 +820,14 @@ fn member_advice(code: MemberCode) -> &'static str {
              replaces the data by SST. Otherwise fix the cause, then restart it on its VM"
         }
         MemberCode::AheadOfCluster | MemberCode::StateUuidMismatch => {
-            "decide what to do with its data. To list the options, run on its VM"
+            "decide what to do with its data. List the options on its VM"
         }
-        MemberCode::UnknownPosition | MemberCode::Inconsistent => {
-            "copy its data directory, then decide what to do with the data. To list the options, run on its VM"
+        MemberCode::UnknownPosition => {
+            "on its VM, copy /var/vcap/store/mariadb/data, then list the options for that data"
+        }
+        MemberCode::Inconsistent => {
+            "this member may be the one with the correct data. On its VM, copy /var/vcap/store/mariadb/data, then list \
+             the options"
         }
         MemberCode::Starting
         | MemberCode::Joining

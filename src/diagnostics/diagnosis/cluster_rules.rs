@@ -7,7 +7,7 @@ use protocol::rules::primary_component::PrimaryComponents;
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
 
-use super::advice::{self, AutomaticAction, OperatorAdvice};
+use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
 use super::cluster_finding::{ClusterFinding, NoAgentReachableCause, WriteStallCause};
 use super::cluster_snapshot::{
     self, ClusterSnapshot, ServerState, accepts_clients, datadir_full_or_write_fault, server_state, server_uptime_secs,
@@ -308,7 +308,12 @@ fn advice_for_blocking_locks(snapshot: &ClusterSnapshot) -> Option<OperatorAdvic
     }
     let defaults = advice::default_advice(ClusterCode::PrimaryWritesStalled);
     steps.extend(defaults.steps);
-    Some(OperatorAdvice { steps, automatic_action: AutomaticAction::Nothing, ..defaults })
+    Some(OperatorAdvice {
+        steps,
+        automatic_action: AutomaticAction::Nothing,
+        prohibition: ProhibitedAction::KillDdlSession,
+        ..defaults
+    })
 }
 
 /// Matches if the primary component is complete and healthy, and only some agents are unreachable.
@@ -337,7 +342,13 @@ fn check_degraded_to_one(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch>
 
 /// Builds the advice for a degraded cluster: what happens automatically, and the remedy for each member.
 fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -> OperatorAdvice {
-    let defaults = advice::default_advice(code);
+    let has_code = |code| snapshot.unhealthy_members().any(|member| member.code == code);
+    let prohibition = match code {
+        ClusterCode::Degraded if has_code(MemberCode::WritesStalled) => ProhibitedAction::KillDdlSession,
+        ClusterCode::Degraded if has_code(MemberCode::SstReceiving) => ProhibitedAction::InterruptSst,
+        _ => ProhibitedAction::DefaultForCode(code),
+    };
+    let defaults = OperatorAdvice { prohibition, ..advice::default_advice(code) };
     match advice::steps_for_members(snapshot, snapshot.unhealthy_members()) {
         steps if steps.is_empty() => defaults,
         steps => OperatorAdvice { automatic_action: automatic_action_while_degraded(snapshot), steps, ..defaults },

@@ -72,7 +72,7 @@ impl fmt::Display for DiskSpaceRemedy {
                 format_names(members)
             ),
             DiskSpaceRemedy::EnlargeDisks => f.write_str(
-                "deploy larger persistent disks. That works even if all disks are full; see \
+                "deploy larger persistent disks. If all disks are full, that deploy stops the whole cluster; see \
                  docs/src/troubleshooting/disk-full.md",
             ),
             DiskSpaceRemedy::StopMember(member) => write!(f, "to resume writes at once, stop {member}"),

@@ -105,7 +105,7 @@ impl ClusterOverview {
             warnings: warnings.collect(),
             next_certificate_expiry: next_certificate_expiry(page),
             unconfirmed: diagnosis.needs_second_poll,
-            runbook: is_incident.then(|| format!("docs/src/troubleshooting/codes/{}.md", diagnosis.code)),
+            runbook: is_incident.then(|| runbook_path(diagnosis)),
         }
     }
 }
@@ -288,7 +288,9 @@ fn summarize(page: &StatusPage, primary: Option<&PrimaryComponent>, writer: Opti
             format!("{synced}, with a problem on {}", format_names(unhealthy))
         }
         ClusterFinding::Healthy { .. } | ClusterFinding::Degraded { .. } => synced,
-        ClusterFinding::MinorityOnly { missing_count, last_view_size, .. } if 2 * missing_count > *last_view_size => {
+        ClusterFinding::MinorityOnly { .. } | ClusterFinding::NoPrimaryReachable { .. }
+            if may_have_quorum_elsewhere(page) =>
+        {
             "no reachable member has quorum. The unreachable members may still be serving clients".into()
         }
         ClusterFinding::MinorityOnly { .. } | ClusterFinding::NoPrimaryReachable { .. } => {
@@ -298,6 +300,18 @@ fn summarize(page: &StatusPage, primary: Option<&PrimaryComponent>, writer: Opti
         finding => finding.to_string(),
     };
     format!("{}.", capitalize_sentence(&text))
+}
+
+/// Returns true if the unreachable members could form a majority.
+fn may_have_quorum_elsewhere(page: &StatusPage) -> bool {
+    match &page.diagnosis.finding {
+        ClusterFinding::MinorityOnly { missing_count, last_view_size, .. } => 2 * missing_count > *last_view_size,
+        ClusterFinding::NoPrimaryReachable { unreachable, member_count, connected_to_all: None, .. } => {
+            let arbitrators = arbitrator_reports(page.peers).len();
+            2 * (unreachable.len() + arbitrators) > member_count + arbitrators
+        }
+        _ => false,
+    }
 }
 
 /// Returns how many voters can crash at once while a majority and one member with complete data remain.
@@ -313,6 +327,35 @@ fn failures_tolerated(page: &StatusPage, primary: &PrimaryComponent) -> Option<u
     let copies = observations(page.peers).filter(|o| can_serve(o)).count()
         + page.diagnosis.members.iter().filter(|member| member.finding == without_agent).count();
     Some((votes.saturating_sub(1) / 2).min(copies.saturating_sub(1)))
+}
+
+/// Returns the page for the cluster's code. `Degraded` has many causes, so the page for the most urgent cause is used.
+fn runbook_path(diagnosis: &Diagnosis) -> String {
+    use MemberCode::{
+        AheadOfCluster, CausingFlowControl, DiskFull, Inconsistent, MemberCrashLoop, SstStuck, StateUuidMismatch,
+        TableMissing, UnknownPosition, WritesStalled,
+    };
+    const PAGES_BY_CAUSE: [(&str, &[MemberCode]); 3] = [
+        ("writes-hang", &[WritesStalled, CausingFlowControl]),
+        ("disk-full", &[DiskFull]),
+        (
+            "member-will-not-join",
+            &[
+                AheadOfCluster,
+                StateUuidMismatch,
+                UnknownPosition,
+                Inconsistent,
+                MemberCrashLoop,
+                SstStuck,
+                TableMissing,
+            ],
+        ),
+    ];
+    let cause = PAGES_BY_CAUSE.iter().find(|(_, codes)| diagnosis.members.iter().any(|m| codes.contains(&m.code)));
+    match cause {
+        Some((page, _)) if diagnosis.code == ClusterCode::Degraded => format!("docs/src/troubleshooting/{page}.md"),
+        _ => format!("docs/src/troubleshooting/codes/{}.md", diagnosis.code),
+    }
 }
 
 fn dry_run_pointer(page: &StatusPage) -> Option<NextStep> {

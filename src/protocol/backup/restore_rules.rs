@@ -354,6 +354,7 @@ impl Display for DiscardedData {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nothing => f.write_str("nothing"),
+            Self::SeqnoRange(first, last) if first == last => write!(f, "seqno {first}: at most 1 transaction"),
             Self::SeqnoRange(first, last) => {
                 write!(f, "seqno {first} to {last}: at most {} transactions", last - first + 1)
             }

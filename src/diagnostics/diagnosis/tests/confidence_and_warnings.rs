@@ -359,12 +359,12 @@ fn advice_names_members_that_do_not_rejoin_automatically() {
     let rows = [
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), down_member(2, 9)]),
-            "Automatic: members join once they run",
+            "Automatic: missing members join when",
             "all members join automatically",
         ),
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), ahead.clone()]),
-            "Automatic: mysql/2 stays out until an operator acts; mysql/1 joins once",
+            "Automatic: mysql/2 stays out until an operator acts; mysql/1 joins when",
             "one member needs an operator",
         ),
         (
@@ -373,8 +373,8 @@ fn advice_names_members_that_do_not_rejoin_automatically() {
                 reachable(down_member(1, 9)),
                 unreachable_peer(2),
             ],
-            "Automatic: members join once they run and reach the others; members excluded when mysql/0 was \
-             bootstrapped join only if the cluster has all their commits (mysql/2: all)",
+            "Automatic: missing members join when they are running and reachable; members excluded when mysql/0 \
+             was bootstrapped join only if the cluster has all their commits (mysql/2: all)",
             "an unreachable member was excluded by a forced bootstrap",
         ),
         (

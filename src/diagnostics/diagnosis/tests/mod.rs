@@ -650,7 +650,7 @@ fn advice_states_how_the_cluster_recovers() {
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), reachable(down_member(2, 9))],
-            "Caution: Do not bootstrap manually",
+            "Caution: Bootstrap only with galera-ctl",
             "one member is unreachable (G10)",
         ),
     ];

@@ -173,7 +173,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
   it 'requires confirmation to restore, and lets a killed restore be undone or run again' do
     name, backed_up = take_backup(2), ledger.dup
     3.times { |n| write(0, "after the backup #{n}") }
-    plan = ctl(2, 'restore')
+    plan = ctl(2, 'backup', 'restore')
     expect(plan.out.lines.map { |line| line.chomp.size }.max).to be <= 80
     expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: at most 3 transactions})
     command = command_from_plan(plan)
@@ -205,7 +205,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
   it 'aborts a restore when a partition after the data swap lets the majority continue with the old data' do
     take_backup(2)
     write(0, 'after the backup')
-    command = command_from_plan(ctl(2, 'restore'))
+    command = command_from_plan(ctl(2, 'backup', 'restore'))
     run = Thread.new { signal_on_output('STOP', 'Bootstrapping the cluster', 2, *command) }
     wait('the restore to be suspended') { lab.exec(2, 'pgrep', '--runstates', 'T', '-x', 'galera-backup').ok? }
     lab.isolate(2)

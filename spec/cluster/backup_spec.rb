@@ -282,7 +282,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     [0, 1].each { |i| roll_back(i) }
     lab.power_on(0, 1, 2)
     status = wait('diagnose to ask for an operator decision') { ctl(2, 'diagnose', '--once').then { |it| it.text if it.text.match?(/DivergentHistories.*galera-ctl bootstrap mysql/) } }
-    lab.exec(2, *status[%r{galera-ctl bootstrap mysql/2( --accept-missing \S+)*}].split, limit: 120)
+    lab.exec(2, *status[%r{galera-ctl bootstrap mysql/2( --accept-missing mysql/\d)*}].split, limit: 120)
     wait_healthy_among([1, 2])
     expect_nothing_lost([1, 2])
     expect(wait('mysql/0 to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include('StateUuidMismatch')

@@ -47,8 +47,8 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   it 'shows what fills the disks, and resumes writes after the advised command' do
     rows(0, Array.new(4) { rewrite_row(500_000) }.join(';') + ";#{rewrite_row(10)}")
     fill_disks_with_binlogs([300, 300, 300])
-    text = wait('status to list the binary logs', 20) { status_text.then { |it| it if it.match?(/binary logs \d+ MiB/) } }
-    expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/other files \d+ MiB/)
+    text = wait('a disk scan that includes the ballast', 20) { status_text.then { |it| it if it.match?(/other files \d+ MiB/) } }
+    expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/binary logs \d+ MiB/)
     expect(text).not_to include('Flow control', 'Stop it if')
     command = ctl(0, 'status').out[/^ *(\S.*PURGE BINARY LOGS.*)/, 1]
     lab.members.each { |i| expect(lab.exec(i, 'sh', '-c', command, limit: 20)).to be_ok }

@@ -273,8 +273,11 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     wait('the supervisor to exit') { supervisor(2).nil? }
     lab.exec(2, 'dd', 'if=/dev/zero', 'of=/var/vcap/store/full', 'bs=1M', limit: 60)
     write(0, 'while the disk of mysql/2 is full')
+    logged = log(2).size
     lab.monit(2, 'start', 'mariadb')
-    wait('the error to be logged') { log(2).lines.last(30).join.match?(/No space left|ended with|no position/) }
+    # Either position recovery or the join fails first, and MariaDB's first error does not always name the cause.
+    wait('the start to fail') { log(2)[logged..].match?(/mariadbd\.crashed|No space left|no position|disk is full/) }
+    wait('status to report the full disk') { ctl(0, 'status').text.include?('mysql/2: DiskFull') }
     expect([0, 1].all? { |i| synced?(i) }).to be(true)
     write(1, 'still, and again')
     lab.exec(2, 'rm', '/var/vcap/store/full')

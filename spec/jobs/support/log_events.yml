@@ -107,7 +107,7 @@ Agent:
   agent.accept_failed: The HTTP server could not accept a connection.
   agent.listening: The agent's HTTP server is ready.
   diagnosis.changed: The cluster diagnosis changed, and a second poll confirmed the change. The level is INFO if the cluster is healthy or new, WARN if it is degraded or recovering, and ERROR otherwise.
-  draining.changed: The proxies were told to stop or resume sending new clients to this member.
+  draining.changed: This member started or stopped draining its clients.
   health.changed: The member's health check result changed. The level is ERROR for faults such as lost quorum, inconsistent data or stalled writes. It is WARN if `mariadbd` is running but unusable for another reason, and INFO for a normal start or stop.
   hook.spawn_failed: The `on-diagnosis` hooks could not be started.
   maintenance.expired: Maintenance mode is still on, although its planned end time has passed.

@@ -43,6 +43,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
   end
 
   it 'passes the verify errand on a member that never saw the verification running' do
+    take_backup(2)
+    wait('mysql/2 to report its backup') { backup_status(2).fetch('backups', []).any? }
     follower = Thread.new { signal_on_output('STOP', 'Waiting for it', 0, 'verify', '--errand') }
     wait('the errand on mysql/0 to be suspended') { lab.exec(0, 'pgrep', '--runstates', 'T', 'galera-backup').status.zero? }
     expect_success(backup(2, 'verify'))

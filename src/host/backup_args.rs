@@ -96,7 +96,7 @@ pub enum BackupCommand {
     /// The directory is created next to this member's data directory. Use it, for example, to seed a replica.
     #[command(after_help = examples(&[("Unpack the newest backup and its binlogs", "galera-ctl backup unpack --to-end")]))]
     Unpack(RestorePointArgs),
-    /// Delete a backup and the binlogs that only it needs
+    /// Delete a backup and any binlogs that no other backup needs
     #[command(after_help = examples(&[("Delete one backup", "galera-ctl backup remove 20261121T030000Z-mysql-2")]))]
     Remove {
         /// Name of the backup

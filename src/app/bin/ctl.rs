@@ -43,7 +43,7 @@ const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
     ("Show the options and examples of a command", "galera-ctl backup restore --help"),
 ]))]
 pub struct Args {
-    /// Use this member.yml or galera-ctl.yml; not needed on a member's VM
+    /// Path to member.yml or galera-ctl.yml; not needed on a member's VM
     #[arg(long, value_name = "FILE", global = true, display_order = 99)]
     config: Option<PathBuf>,
     #[command(subcommand)]
@@ -78,7 +78,7 @@ enum CtlSubcommand {
     Sql(SqlArgs),
     /// Make another member the writer
     ///
-    /// The proxies send new connections to the new writer. Running transactions get time to finish, and then their
+    /// The proxies send new connections to the new writer. Running transactions are given time to finish before their
     /// connections are closed.
     #[command(after_help = examples(&[
         ("Make mysql/1 the writer", "galera-ctl switchover mysql/1"),
@@ -87,8 +87,8 @@ enum CtlSubcommand {
     Switchover(SwitchoverArgs),
     /// Restart MariaDB on one member, or on all members in turn
     ///
-    /// Each member's clients move to another member first. The writer is restarted last. The command stops if a member
-    /// is unhealthy.
+    /// Before a member is restarted, its clients are moved to another member. The writer is restarted last. The command
+    /// stops if a member is unhealthy.
     #[command(after_help = examples(&[
         ("Restart all members", "galera-ctl restart"),
         ("Restart one member", "galera-ctl restart mysql/1"),
@@ -135,18 +135,18 @@ enum CtlSubcommand {
     Bootstrap(BootstrapArgs),
     /// Replace this member's data if it cannot join the cluster
     ///
-    /// Without --abandon-data, only shows which data would be lost and what your options are.
+    /// Without --abandon-data, the command only shows which data would be lost and what your options are.
     #[command(after_help = examples(&[
         ("Show the options", "galera-ctl rejoin"),
         ("Quarantine the data and rejoin by SST", "galera-ctl rejoin --abandon-data"),
     ]))]
     Rejoin(RejoinArgs),
-    /// Predict the effect of losing a VM, a disk, an AZ or power
+    /// Predict the effect of a VM, disk, AZ or power failure
     #[command(after_help = examples(&[("Show which failures the cluster survives", "galera-ctl forecast")]))]
     Forecast(ForecastArgs),
     /// Check whether the cluster can be upgraded to MariaDB 11.8
     ///
-    /// Changes nothing. Exits with 3 if something blocks the upgrade.
+    /// The check is read-only. The exit code is 3 if something blocks the upgrade.
     #[command(after_help = examples(&[("Check before you deploy 11.8", "galera-ctl upgrade-check")]))]
     UpgradeCheck(JsonArgs),
     /// Show this member's event log
@@ -158,7 +158,7 @@ enum CtlSubcommand {
         ("Report on an earlier incident", "galera-ctl report --from 2026-11-21T08:00 --to 2026-11-21T09:00"),
     ]))]
     Report(ReportArgs),
-    /// Build a timeline from log files, without a cluster
+    /// Build a timeline from log files (no cluster is needed)
     #[command(after_help = examples(&[("Draw the timeline of downloaded logs", "galera-ctl timeline logs/ --html timeline.html")]))]
     Timeline(TimelineArgs),
     /// Print this member's last seqno, or -1 if it is unknown

@@ -11,7 +11,7 @@ use report::pre_bootstrap_recorder::FullReportRecorder;
 /// Arguments of `galera-ctl bootstrap` and of the bootstrap errand.
 #[derive(Debug, Clone, Args)]
 pub struct BootstrapArgs {
-    /// Force the bootstrap from this member, although another member may have newer transactions
+    /// Force the bootstrap from this member, even though another member may have newer transactions
     member: Option<String>,
     /// Show what would be done, without changing anything
     #[arg(long)]
@@ -20,13 +20,13 @@ pub struct BootstrapArgs {
     /// member
     #[arg(long, value_name = "MEMBER", requires = "member")]
     accept_missing: Vec<String>,
-    /// Continue although this member may still be running. If it is, the result is a split brain
+    /// Continue even though this member may still be running. If it is, the result is a split brain
     #[arg(long, value_name = "MEMBER", requires = "member")]
     accept_alive: Vec<String>,
     /// Start a new state UUID because the data has no Galera position, as after a manual restore
     #[arg(long, requires = "member")]
     new_state_uuid: bool,
-    /// Force the bootstrap although maintenance mode is on
+    /// Force the bootstrap even if maintenance mode is on
     #[arg(long, requires = "member")]
     during_maintenance: bool,
 }

@@ -24,7 +24,7 @@ use super::LocalMemberArgs;
 /// The `--wait` option of the subcommands that drain clients.
 #[derive(Debug, Clone, Copy, Args)]
 pub struct DrainGraceArgs {
-    /// Time that running transactions get to finish; defaults to the drain.grace property
+    /// How long to wait for running transactions to finish; defaults to the drain.grace property
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     wait: Option<Duration>,
 }
@@ -47,9 +47,9 @@ impl DrainGraceArgs {
 /// Subcommands of `galera-ctl member`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum MemberSubcommand {
-    /// Move this member's clients away, and accept no new ones
+    /// Drain this member's clients and stop sending it new ones
     ///
-    /// The member still replicates and votes. It stays out of rotation after a restart.
+    /// The member continues to replicate and to count toward quorum. It stays out of rotation even after a restart.
     #[command(after_help = examples(&[("Give running transactions a minute", "galera-ctl member out --wait 1m")]))]
     Out {
         #[command(flatten)]
@@ -57,7 +57,7 @@ pub enum MemberSubcommand {
         #[command(flatten)]
         grace: DrainGraceArgs,
     },
-    /// Let this member receive clients again
+    /// Put this member back into client rotation
     #[command(after_help = examples(&[("Put this member back into rotation", "galera-ctl member in")]))]
     In(LocalMemberArgs),
 }

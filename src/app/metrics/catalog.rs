@@ -22,38 +22,39 @@ metrics! {
     /// State of a member and its processes.
     MEMBER_METRICS:
     OBSERVED = gauge "mariadb_galera_observed" []
-        "1 if the agent has a recent observation of its member, 0 if something on the VM hangs.";
+        "1 if the agent has checked its member recently, or 0 if the check is hanging on the VM.";
     INFO = gauge "mariadb_galera_info" [version]
-        "Release version of the agent, in the version label. Always 1.";
+        "The version label contains the agent's release version. The value is always 1.";
     OBSERVATION_AGE_SECONDS = gauge "mariadb_galera_observation_age_seconds" []
-        "Age of the agent's latest observation of this member, in seconds.";
+        "Number of seconds since the agent last checked the state of this member.";
     HEALTHY = gauge "mariadb_galera_healthy" []
         "1 if this member passes the health check and may receive clients, otherwise 0.";
     HEALTH = gauge "mariadb_galera_health" [code]
-        "Result of this member's health check, in the code label. Always 1.";
+        "The code label contains the result of this member's health check. The value is always 1.";
     WRITER = gauge "mariadb_galera_writer" []
         "1 if the proxies send writes to this member, otherwise 0.";
     MAINTENANCE = gauge "mariadb_galera_maintenance" []
         "1 if maintenance mode is on for this member or the whole cluster, otherwise 0.";
     MARIADBD_RUNNING = gauge "mariadb_galera_mariadbd_running" []
-        "1 if mariadbd is running, otherwise 0. Position recovery does not count as running.";
+        "1 if mariadbd is running, otherwise 0. The value is 0 while mariadbd runs with --wsrep-recover.";
     SQL_OPEN = gauge "mariadb_galera_sql_open" []
-        "1 if the agent's latest new SQL connection to mariadbd succeeded, otherwise 0.";
+        "1 if the agent's last attempt to open an SQL connection to mariadbd succeeded, otherwise 0.";
     SQL_SECONDS = gauge "mariadb_galera_sql_seconds" []
-        "Latency of the agent's latest new SQL connection to mariadbd, in seconds.";
+        "Duration of the agent's last attempt to open an SQL connection to mariadbd, in seconds.";
     CONSECUTIVE_CRASHES = gauge "mariadb_galera_consecutive_crashes" []
         "Number of mariadbd crashes since this member was last Synced or deliberately stopped.";
     CRASHES_TOTAL = counter "mariadb_galera_crashes_total" []
         "Number of mariadbd crashes since the agent started.";
     SUPERVISOR_RUNNING = gauge "mariadb_galera_supervisor_running" []
-        "1 if the supervisor (galera-start) is running and responds, otherwise 0.";
+        "1 if the supervisor (galera-start) is running and responsive, otherwise 0.";
     PHASE = gauge "mariadb_galera_phase" [phase]
-        "Current phase of the supervisor, in the phase label. Always 1.";
+        "The phase label contains the supervisor's current phase. The value is always 1.";
     PHASE_SECONDS = gauge "mariadb_galera_phase_seconds" []
-        "Seconds that the supervisor has spent in its current phase.";
+        "Number of seconds that the supervisor has spent in its current phase.";
     WAITING_SECONDS = gauge "mariadb_galera_waiting_seconds" [reason]
-        "Seconds that the supervisor has been waiting. Absent while this member serves clients. The reason is \
-         data_directory, position, members, fence, operator, startup or shutdown.";
+        "Number of seconds that the supervisor has been waiting. The metric is omitted while this member serves \
+         clients. The reason label is one of data_directory, position, members, fence, operator, startup or \
+         shutdown.";
     FENCED = gauge "mariadb_galera_fenced" []
         "1 if an operation such as a bootstrap or a rolling restart has fenced this member, otherwise 0.";
     LAST_LEAVE_SECONDS = gauge "mariadb_galera_last_leave_seconds" []
@@ -72,19 +73,20 @@ metrics! {
     SYNCED = gauge "mariadb_galera_synced" []
         "1 if this member is Synced and ready in a primary component, otherwise 0.";
     LOCAL_STATE = gauge "mariadb_galera_local_state" []
-        "wsrep_local_state of this member: 1 Joining, 2 Donor/Desynced, 3 Joined, 4 Synced.";
+        "Galera state of this member (wsrep_local_state): 1 = Joining, 2 = Donor/Desynced, 3 = Joined, 4 = Synced.";
     CLUSTER_SIZE = gauge "mariadb_galera_cluster_size" []
         "Number of nodes in this member's Galera component, including arbitrators.";
     VIEW_NUMBER = gauge "mariadb_galera_view_number" []
-        "Number of the current Galera view (wsrep_cluster_conf_id). Each membership change increases the number.";
+        "ID of the current Galera view (wsrep_cluster_conf_id). The ID increases whenever the cluster membership \
+         changes.";
     RECEIVE_QUEUE = gauge "mariadb_galera_receive_queue" []
-        "Number of write sets that this member has received but not applied.";
+        "Number of write sets that this member has received but not yet applied.";
     FLOW_CONTROL_ACTIVE = gauge "mariadb_galera_flow_control_active" []
         "1 if flow control is pausing replication, otherwise 0.";
     FLOW_CONTROL_REQUESTED = gauge "mariadb_galera_flow_control_requested" []
         "1 if this member is asking the cluster to pause replication, otherwise 0.";
     DESYNC_REQUESTS = gauge "mariadb_galera_desync_requests" []
-        "Number of operations that keep this member desynced (wsrep_desync_count).";
+        "Number of operations that are keeping this member desynced (wsrep_desync_count).";
     SEQNO = gauge "mariadb_galera_seqno" []
         "Seqno of the last transaction committed on this member.";
     POSITION_KNOWN = gauge "mariadb_galera_position_known" []
@@ -94,12 +96,14 @@ metrics! {
     EXPECTED_MEMBERS = gauge "mariadb_galera_expected_members" []
         "Number of members in the BOSH deployment, not counting arbitrators.";
     BOOTSTRAPS_TOTAL = counter "mariadb_galera_bootstraps_total" [proof]
-        "Number of bootstraps in this member's epoch history, by the proof that allowed them. The proof is none for a \
-         manual bootstrap.";
+        "Number of cluster bootstraps recorded in this member's epoch history. The proof label shows why the \
+         bootstrap was considered safe. For a manual bootstrap, the label is set to none.";
     PEER_REACHABLE = gauge "mariadb_galera_peer_reachable" [peer, port]
-        "1 if this member can open a TCP connection to the peer, otherwise 0. The port is agent or galera.";
+        "1 if this member can open a TCP connection to the peer, otherwise 0. The port label is either agent or \
+         galera.";
     PEER_VOTING = gauge "mariadb_galera_peer_voting" [peer]
-        "1 if the arbitrator in the peer label is reachable from this member and voting, otherwise 0.";
+        "1 if this member can reach the arbitrator and the arbitrator is voting, otherwise 0. The peer label \
+         identifies the arbitrator.";
 }
 
 metrics! {
@@ -112,14 +116,14 @@ metrics! {
     DISK_FREE_INODES = gauge "mariadb_galera_disk_free_inodes" []
         "Number of free inodes on the persistent disk.";
     EPHEMERAL_DISK_FREE_BYTES = gauge "mariadb_galera_ephemeral_disk_free_bytes" []
-        "Free space for temporary files or for logs, whichever is smaller, in bytes.";
+        "Free space in the temporary directory or the log directory, whichever has less, in bytes.";
     DISK_SYNC_SECONDS = gauge "mariadb_galera_disk_sync_seconds" []
         "Duration of a small test write and fsync on the persistent disk, in seconds.";
     DISK_FAULT = gauge "mariadb_galera_disk_fault" []
         "1 if a test write hangs or fails in the data, temporary or log directory, otherwise 0.";
     CERTIFICATE_REMAINING_SECONDS = gauge "mariadb_galera_certificate_remaining_seconds" []
-        "Time until the first of this member's TLS certificates expires, in seconds, rounded down to whole days. \
-         Negative after expiry.";
+        "Number of seconds until the first of this member's TLS certificates expires. The value is rounded down to \
+         whole days, and is negative once a certificate has expired.";
 }
 
 metrics! {
@@ -130,40 +134,41 @@ metrics! {
     BACKUP_VERIFIED_AGE_SECONDS = gauge "mariadb_galera_backup_verified_age_seconds" []
         "Age of the newest verified backup that this member can list, in seconds.";
     BACKUP_VERIFIED = gauge "mariadb_galera_backup_verified" []
-        "1 if the newest verified backup is younger than the verified_within property, otherwise 0.";
+        "1 if the newest verified backup is within the age limit set by the verified_within property, otherwise 0.";
     BACKUP_FAILING = gauge "mariadb_galera_backup_failing" []
-        "1 if taking, verifying or listing backups is failing on this member, otherwise 0.";
+        "1 if this member is failing to take, verify or list backups, otherwise 0.";
     BACKUP_BINLOG_ARCHIVE_AGE_SECONDS = gauge "mariadb_galera_backup_binlog_archive_age_seconds" []
-        "Seconds since this member last had all its binlogs archived.";
+        "Number of seconds since this member's binlog archiving was last up to date.";
     BACKUP_BINLOG_ARCHIVE_BEHIND = gauge "mariadb_galera_backup_binlog_archive_behind" []
-        "1 if this member has not archived its binlogs within the archived_within property, otherwise 0. One member \
-         archives for the whole cluster.";
+        "1 if this member has not archived its binlogs within the time set by the archived_within property, otherwise \
+         0. A single member archives the binlogs for the whole cluster.";
 }
 
 metrics! {
     /// Results of an agent's latest poll of all members.
     CLUSTER_METRICS:
     DIAGNOSIS = gauge "mariadb_galera_diagnosis" [code]
-        "This agent's diagnosis of the cluster, in the code label. Always 1.";
+        "The code label contains this agent's diagnosis of the cluster. The value is always 1.";
     MEMBER_DIAGNOSIS = gauge "mariadb_galera_member_diagnosis" [code]
-        "This agent's diagnosis of its own member, in the code label. Always 1.";
+        "The code label contains this agent's diagnosis of its own member. The value is always 1.";
     WARNING = gauge "mariadb_galera_warning" [code]
-        "Active cluster warnings, one series for each warning code. Always 1.";
+        "The agent exports one series for each active cluster warning code. The value is always 1.";
     MEMBERS_REACHABLE = gauge "mariadb_galera_members_reachable" []
         "Number of members whose agent responded to this agent's latest poll, including this member.";
     DIAGNOSIS_AGE_SECONDS = gauge "mariadb_galera_diagnosis_age_seconds" []
         "Seconds since this agent last polled all members and diagnosed the cluster.";
     DIAGNOSIS_CHANGES_TOTAL = counter "mariadb_galera_diagnosis_changes_total" []
-        "Number of confirmed changes of the cluster diagnosis since the agent started.";
+        "Number of times that the cluster diagnosis has changed since the agent started. Only confirmed changes are \
+         counted.";
     HOOK_FAILURES_TOTAL = counter "mariadb_galera_hook_failures_total" []
         "Number of on-diagnosis hooks that failed since the agent started.";
     FORECAST = gauge "mariadb_galera_forecast" [failure]
-        "Worst predicted outcome of the failure in the failure label: 0 no outage, 1 outage with automatic recovery, \
-         2 outage that needs an operator.";
+        "Worst predicted outcome for each type of failure: 0 = no outage, 1 = outage with automatic recovery, 2 = \
+         outage that requires manual recovery.";
     FORECAST_LOSES_COMMITS = gauge "mariadb_galera_forecast_loses_commits" [failure]
-        "1 if the failure in the failure label could lose acknowledged commits, otherwise 0.";
+        "1 if this type of failure could cause the loss of committed transactions, otherwise 0.";
     FORECAST_IST_WINDOW_SECONDS = gauge "mariadb_galera_forecast_ist_window_seconds" []
-        "Estimated seconds that a member can be down and still rejoin by IST instead of SST.";
+        "Estimate of how long a member can be down and still rejoin by IST instead of SST, in seconds.";
     FORECAST_SST_SECONDS = gauge "mariadb_galera_forecast_sst_seconds" []
         "Estimated duration of an SST, in seconds.";
 }
@@ -215,30 +220,31 @@ pub const SERVER_METRICS: &[(&str, Metric)] = server_variables! {
     untyped status bytes_received "Bytes received from all clients.";
     untyped status bytes_sent "Bytes sent to all clients.";
     untyped status created_tmp_disk_tables "Number of internal temporary tables created on disk.";
-    untyped status innodb_buffer_pool_bytes_data "Bytes of data in the InnoDB buffer pool.";
-    untyped status innodb_buffer_pool_bytes_dirty "Bytes of dirty pages in the InnoDB buffer pool.";
+    untyped status innodb_buffer_pool_bytes_data "Amount of data in the InnoDB buffer pool, in bytes.";
+    untyped status innodb_buffer_pool_bytes_dirty "Total size of the dirty pages in the InnoDB buffer pool, in bytes.";
     untyped status innodb_buffer_pool_read_requests "Number of logical read requests to the InnoDB buffer pool.";
     untyped status innodb_buffer_pool_reads "Number of InnoDB reads that missed the buffer pool and went to disk.";
     untyped status innodb_os_log_written "Bytes written to the InnoDB redo log.";
     untyped status innodb_log_waits "Number of times that InnoDB waited for space in the log buffer.";
-    untyped status innodb_checkpoint_age "Bytes of InnoDB redo log written since the last checkpoint.";
+    untyped status innodb_checkpoint_age "Number of bytes written to the InnoDB redo log since the last checkpoint.";
     untyped status innodb_row_lock_waits "Number of times that a transaction waited for an InnoDB row lock.";
     untyped status innodb_deadlocks "Number of InnoDB deadlocks.";
     untyped status wsrep_cluster_size "Number of nodes in this member's Galera component.";
-    untyped status wsrep_local_state "Galera state of this member: 1 Joining, 2 Donor/Desynced, 3 Joined, 4 Synced.";
-    untyped status wsrep_local_recv_queue "Number of write sets that wait to be applied.";
-    untyped status wsrep_local_send_queue "Number of write sets that wait to be sent.";
+    untyped status wsrep_local_state
+        "Galera state of this member: 1 = Joining, 2 = Donor/Desynced, 3 = Joined, 4 = Synced.";
+    untyped status wsrep_local_recv_queue "Number of write sets waiting to be applied.";
+    untyped status wsrep_local_send_queue "Number of write sets waiting to be sent.";
     untyped status wsrep_flow_control_sent "Number of flow control pause requests that this member has sent.";
     untyped status wsrep_local_cert_failures "Number of local transactions that failed Galera certification.";
     untyped status wsrep_local_bf_aborts
         "Number of local transactions aborted by a conflicting replicated transaction.";
-    untyped status wsrep_received_bytes "Bytes of write sets received from other members.";
-    untyped status wsrep_replicated_bytes "Bytes of write sets sent to other members.";
+    untyped status wsrep_received_bytes "Total size of the write sets received from other members, in bytes.";
+    untyped status wsrep_replicated_bytes "Total size of the write sets sent to other members, in bytes.";
     gauge variables max_connections "Maximum number of simultaneous client connections.";
     gauge variables innodb_buffer_pool_size "Size of the InnoDB buffer pool, in bytes.";
     gauge variables innodb_log_file_size "Size of the InnoDB redo log, in bytes.";
     gauge variables innodb_flush_log_at_trx_commit
-        "InnoDB commit durability. Only the value 1 flushes every commit to disk.";
+        "InnoDB commit durability. InnoDB flushes every commit to disk only if the value is 1.";
 };
 
 #[cfg(test)]

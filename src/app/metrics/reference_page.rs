@@ -12,7 +12,7 @@ const INTRODUCTION: &str = "\
 
 Agents, arbitrators and proxies serve these metrics at `/metrics`.
 [Set up Prometheus](../how-to/monitor/prometheus.md) shows how to scrape them.
-A metric is omitted while its value is unknown. Every metric has these labels:
+If the value of a metric is unknown, the metric is omitted. Every metric has these labels:
 
 | Label | Value |
 |---|---|
@@ -21,7 +21,7 @@ A metric is omitted while its value is unknown. Every metric has these labels:
 | `member` | The instance that exports the metric, such as `mysql/1`, `arbitrator/0` or `proxy/0` |
 ";
 const SERVER_INTRODUCTION: &str = "\
-The agent exports a subset of the metrics of mysqld_exporter, under the same names.
+The agent exports some of the metrics that mysqld_exporter provides, and uses the same names for them.
 The `mysql_global_*` metrics are omitted while `mysql_up` is 0.";
 const CLUSTER_INTRODUCTION: &str = "\
 Each agent polls all members every 10 seconds and exports its own view of the cluster. For the `code` label, see the
@@ -29,10 +29,13 @@ Each agent polls all members every 10 seconds and exports its own view of the cl
 [warnings](../troubleshooting/warnings.md).";
 const BACKUP_INTRODUCTION: &str = "\
 The agent exports these metrics if the `backup` job runs on its VM.
-For the age of the cluster's newest backup, take the minimum across members.";
+To get the age of the cluster's newest backup, use the lowest value that any member reports.";
+const HOST_INTRODUCTION: &str = "Each agent monitors the disks and TLS certificates on its own VM.";
+const ARBITRATOR_INTRODUCTION: &str =
+    "An arbitrator serves its metrics on the same port and with the same password as an agent.";
 const PROXY_INTRODUCTION: &str = "\
 Each proxy exports these metrics on its statistics port, if `stats.password` is set.
-The `server` label names a database member, such as `mysql/1`.";
+The `server` label identifies a database member, such as `mysql/1`.";
 
 fn table_row(name: &str, kind: &str, labels: &[&str], help: &str) -> String {
     let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
@@ -62,11 +65,11 @@ fn metrics_reference_is_current() {
     let sections = [
         ("Member", "The agent exports the state of its member.", catalog_rows(catalog::MEMBER_METRICS)),
         ("Replication", "The agent exports its member's view of Galera.", catalog_rows(catalog::REPLICATION_METRICS)),
-        ("Disks and certificates", "The agent checks its own VM.", catalog_rows(catalog::HOST_METRICS)),
+        ("Disks and certificates", HOST_INTRODUCTION, catalog_rows(catalog::HOST_METRICS)),
         ("Backups", BACKUP_INTRODUCTION, catalog_rows(catalog::BACKUP_METRICS)),
         ("Diagnosis and forecast", CLUSTER_INTRODUCTION, catalog_rows(catalog::CLUSTER_METRICS)),
         ("MariaDB", SERVER_INTRODUCTION, catalog_rows(&server_metrics)),
-        ("Arbitrator", "An arbitrator uses the agent's port and password.", catalog_rows(catalog::ARBITRATOR_METRICS)),
+        ("Arbitrator", ARBITRATOR_INTRODUCTION, catalog_rows(catalog::ARBITRATOR_METRICS)),
         ("Proxy", PROXY_INTRODUCTION, proxy_rows(&proxy_template)),
     ];
     let sections = sections.map(|(title, text, rows)| {

@@ -12,8 +12,8 @@ const INTRODUCTION: &str = "\
 `galera-ctl status --json` and `galera-ctl diagnose --json` print the same document. With `--watch`, they print one
 document per line. The JSON Schema is in `docs/diagnose.schema.json`.
 
-Keys may be added at any time. The value of `schema` is incremented if a key is removed or changes its meaning.
-Scripts should test codes and numbers, because the wording of messages can change.
+Any release may add new keys. The value of `schema` is incremented if a key is removed or its meaning changes.
+Scripts should rely on codes and numeric values, because the wording of messages can change.
 
 This command prints the name of the writer:
 

@@ -99,10 +99,12 @@ const REFERENCE_INTRODUCTION: &str = "\
 
 # galera-ctl
 
-`galera-ctl` has every operator command. Log in to a member with `bosh ssh`, and run it with `sudo` or after `sudo -i`.
-It is on the `PATH` and needs no configuration. In a Bash login shell, the Tab key completes its commands and options.
+Use `galera-ctl` to manage the cluster. Log in to a member with `bosh ssh`, then run `galera-ctl` as root
+with `sudo` or from a `sudo -i` shell.
+The tool is already on the `PATH` and needs no configuration.
+In a Bash login shell, you can press Tab to complete commands and options.
 
-Long operations show their progress. A time without an offset is in UTC.
+Long-running commands report their progress. Times are in UTC unless they include a time zone offset.
 
 | Command | Purpose |
 |---|---|

@@ -45,16 +45,17 @@ enum MaintenanceSubcommand {
     On(MaintenanceOnArgs),
     /// Turn maintenance mode off
     ///
-    /// Refuses if the cluster is unhealthy, or if an automatic start or recovery would follow.
+    /// The command is refused if the cluster is unhealthy, or if ending maintenance mode would trigger an automatic
+    /// start or recovery.
     #[command(after_help = examples(&[
         ("End the cluster-wide maintenance", "galera-ctl maintenance off"),
         ("End one member's maintenance, and let it start", "galera-ctl maintenance off mysql/1 --force"),
     ]))]
     Off(MaintenanceOffArgs),
-    /// Show what is in maintenance mode, why and until when
+    /// Show the scope, reason and end time of any maintenance
     #[command(after_help = examples(&[("Check whether maintenance mode is on", "galera-ctl maintenance status")]))]
     Status(JsonArgs),
-    /// Let one member start once while maintenance mode is on
+    /// Allow a one-time start of a member in maintenance mode
     #[command(after_help = examples(&[("Start mysql/1", "galera-ctl maintenance start mysql/1")]))]
     Start(MaintenanceStartArgs),
 }
@@ -85,7 +86,7 @@ struct MaintenanceOnArgs {
 
 #[derive(Args)]
 struct MaintenanceOffArgs {
-    /// End the maintenance of this member, instead of the cluster-wide one
+    /// Turn maintenance mode off for this member instead of for the whole cluster
     member: Option<String>,
     /// Person ending the maintenance; defaults to the current user
     #[arg(long)]

@@ -29,7 +29,7 @@ const MAX_ATTEMPTS: u32 = 3;
 /// Subcommands of `galera-ctl schema`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum SchemaSubcommand {
-    /// Change a table on this member while the others serve clients
+    /// Alter a table on this member while the others serve clients
     ///
     /// The statement is not replicated. Run the same command on each member, one after the other.
     #[command(after_help = examples(&[(

@@ -4,8 +4,8 @@ All programs:
   PROGRAM.already_running: The program was started while another copy was running. The new copy exits.
   PROGRAM.failed: The program is exiting because of an error.
   PROGRAM.started: The program has started.
-  certificates.reload_failed: Changed TLS certificates could not be loaded.
-  certificates.reloaded: Changed TLS certificates were loaded without a restart.
+  certificates.reload_failed: The TLS certificates changed on disk, but the new certificates could not be loaded.
+  certificates.reloaded: The TLS certificates changed on disk and were reloaded without a restart.
   config.unusable: A job's configuration could not be read while the job was being stopped. The stop continues.
   hook.failed: An operator hook failed or timed out.
   hook.output: An operator hook printed a line of output.
@@ -14,37 +14,37 @@ All programs:
   server.query_failed: "`galera-ctl upgrade-check` could not query `mariadbd`."
 
 "Supervisor: start and join":
-  data.changed: The data directory changed while `mariadbd` was stopped. The supervisor recovers the position again.
-  data.fsync_failed: The files of an SST could not be flushed to disk.
-  data.fsynced: The files of an SST were flushed to disk.
+  data.changed: The data directory changed while `mariadbd` was stopped. The supervisor runs position recovery again.
+  data.fsync_failed: The files received in an SST could not be flushed to disk.
+  data.fsynced: The files received in an SST were flushed to disk.
   datadir.initialized: The supervisor created an empty data directory.
-  donor.chosen: The supervisor restricted the choice of donor to the listed members. The other members are blocked, are missing tables or run a newer MariaDB version.
-  donor.incomplete: Every usable donor is missing tables.
+  donor.chosen: The supervisor restricted the choice of donor to the listed members. Members are excluded as donors if they are blocked, are missing tables or run a newer MariaDB version.
+  donor.incomplete: Some tables are missing on every member that could act as a donor.
   donor.preferred: The supervisor asked Galera to prefer the listed members as donors.
   error_log.fsync_failed: MariaDB's error log could not be flushed to disk.
   mariadbd.adopted: The supervisor took over a `mariadbd` that was already running.
   mariadbd.started: The supervisor started `mariadbd`.
-  position.found: The supervisor finished checking the position of the data on disk.
+  position.found: The supervisor finished checking the Galera position of the member's data.
   position.regressed: The position on disk is lower than a position that this member reached earlier. The disk has lost transactions.
-  position_recovery.killed: Another process killed the position recovery. The supervisor retries.
-  post_sync.failed: The member became Synced, but a later step failed, such as creating the seeded users.
+  position_recovery.killed: Position recovery was killed by another process. The supervisor retries.
+  post_sync.failed: The member became Synced, but a follow-up task, such as creating the seeded users, failed.
   seeded: The supervisor applied changes to the seeded databases and users.
   sql.open: "`mariadbd` has started to accept SQL connections."
-  sst.aborted: This member was the donor of an SST, and aborted the SST because it had stalled.
+  sst.aborted: This member aborted an SST that it was sending, because the transfer had stalled.
   sst.cleanup_failed: The PID files of an earlier SST could not be removed.
-  sst.orphaned: The supervisor killed SST processes that an earlier `mariadbd` left behind.
-  start.decided: The supervisor decided whether to join, bootstrap or wait. The level is ERROR if an operator must act. It is WARN if no bootstrap is provably safe, all donors are blocked or a restart is delayed. Otherwise, the level is INFO.
+  sst.orphaned: The supervisor killed SST processes left over from a previous run of `mariadbd`.
+  start.decided: The supervisor decided whether to join, bootstrap or wait. The level is ERROR if an operator must act. The level is WARN if the supervisor cannot prove that a bootstrap is safe, if all donors are blocked, or if a restart is delayed. Otherwise, the level is INFO.
   start.open_files_limited: The limit on open files is lower than requested.
   state.rebuilt: The member state file was unreadable and has been rebuilt.
   state.save_failed: The member state file could not be written.
-  step.failed: A local step failed, for example because a disk is full. A running `mariadbd` keeps running.
+  step.failed: The supervisor could not complete an action on this member, for example because a disk is full. If `mariadbd` is running, it is not stopped.
   synced: The member is Synced in a primary component.
   tc_log.quarantined: A corrupt `tc.log` was quarantined so that `mariadbd` can start.
   upgrade.corrupt_tables_dropped: The supervisor dropped corrupt system tables so that `mariadb-upgrade` can recreate them.
   upgrade.done: "`mariadb-upgrade` finished."
   upgrade.failed: The upgrade of the system tables failed.
   upgrade.log_settings_restore_failed: The query log settings could not be restored after `mariadb-upgrade`.
-  upgrade.orphan_killed: The supervisor killed a `mariadb-upgrade` that an earlier supervisor left behind.
+  upgrade.orphan_killed: The supervisor killed a `mariadb-upgrade` process left over from a previous run.
   upgrade.yielded_to_applier: The supervisor stopped `mariadb-upgrade` because the upgrade blocked replication.
   view.changed: The member's Galera state or the membership of its component changed.
   view.reset: The seqno in `mysql.wsrep_cluster` was ahead of the data. The supervisor reset that seqno so that `mariadbd` can start.
@@ -55,29 +55,29 @@ All programs:
   auto_bootstrap.started: This member started to coordinate an automatic bootstrap.
   auto_bootstrap.succeeded: An automatic bootstrap finished.
   bootstrap.manual: The supervisor detected a bootstrap that this release did not perform.
-  coordinator.member_status: An automatic bootstrap logged the status of one member, as a row of its member table.
-  coordinator.step: An automatic bootstrap made progress.
+  coordinator.member_status: During an automatic bootstrap, the coordinator logs this event to show the status of each member.
+  coordinator.step: The coordinator reported the progress of an automatic bootstrap.
   epoch_history.replaced: This member was started manually, and adopted the epoch history of the members that it joined.
   fence.expired: A fence expired before its coordinator released it.
-  fence.granted: An operation such as a bootstrap fenced this member.
-  fence.released: An operation released its fence on this member.
-  fence.unreadable: The stored fence could not be read.
+  fence.granted: This member was fenced for an operation such as a bootstrap.
+  fence.released: The coordinator released the fence on this member.
+  fence.unreadable: The file that stores the member's fence could not be read.
   incident.save_failed: An incident report could not be saved before a recovery. The recovery continues.
   maintenance.override: An operator allowed this member to start during maintenance mode.
-  operation.start: The operation that fenced this member told the member to start.
+  operation.start: The coordinator told this fenced member to start.
   promoted: The running member became primary without a restart.
   promotion.aborted: The supervisor stopped trying to make the running member primary.
   promotion.refused: Galera refused to make the running member primary. The supervisor retries.
-  quorum.lost: The member has no quorum and rejects queries. The fields list the peers that are unreachable or stopped.
-  recovery.waiting: The member has no quorum and is waiting. The log entry gives the reason. The level is ERROR if an operator must act, WARN if no bootstrap is provably safe, and INFO otherwise.
-  request.canceled: A request to the supervisor timed out before the supervisor handled it.
+  quorum.lost: The member has no quorum and rejects queries. The log entry lists the peers that are unreachable or stopped.
+  recovery.waiting: The member has no quorum and is waiting. The log entry gives the reason. The level is ERROR if an operator must act, WARN if the supervisor cannot prove that a bootstrap is safe, and INFO otherwise.
+  request.canceled: A request to the supervisor timed out before it could be handled.
   request.failed: A request to the supervisor failed.
 
 "Supervisor: data and disk space":
   binlog.kept: The binlogs exceed `binlog.max_disk_percent`, but are kept because they are not archived yet.
   binlog.purge_failed: Old binlogs could not be deleted.
   binlog.purged: The oldest binlogs were deleted to stay within `binlog.max_disk_percent`.
-  binlog.purged_unarchived: Unarchived binlogs were deleted because the disk was about to fill. Point-in-time recovery has a gap until the next full backup.
+  binlog.purged_unarchived: Unarchived binlogs were deleted because the disk was about to fill. You cannot restore to a point in time between the deleted binlogs and the next full backup.
   data.abandoned: An operator told this member to abandon its data and rejoin.
   data.delete_failed: An abandoned data directory could not be deleted.
   data.quarantine_failed: The data directory could not be quarantined, so the member does not join.
@@ -90,32 +90,32 @@ All programs:
   leave: The member has started to leave the cluster.
   leave.clients_disconnected: Some clients were still connected when the drain ended.
   leave.isolate_failed: The member could not isolate itself before it stopped.
-  leave.isolated: The member isolated itself from the cluster before stopping. This prevents joiners that have incomplete data from remaining primary.
-  leave.marker_write_failed: The file that records the isolation could not be updated.
-  leave.notify_failed: This member could not notify a peer that it has left the cluster. This is expected if the peer is stopped.
+  leave.isolated: The member isolated itself from the cluster before stopping. The isolation prevents joiners with incomplete data from being left as the primary component.
+  leave.marker_write_failed: The supervisor could not update the file that records whether the member is isolated.
+  leave.notify_failed: This member could not notify a peer that it has left the cluster. This event is expected if the peer is stopped.
   leave.retried: An attempt to isolate the member failed. The supervisor retries.
-  leave.transfer_aborted: The supervisor aborted an incoming state transfer in order to stop.
+  leave.transfer_aborted: The supervisor aborted an incoming state transfer so that the member could stop.
   mariadbd.crashed: "`mariadbd` exited unexpectedly."
   mariadbd.killed: The supervisor killed `mariadbd` because the shutdown timed out or stalled.
-  mariadbd.left_running: The supervisor would have stopped `mariadbd`, but maintenance mode prevents the stop.
+  mariadbd.left_running: The supervisor left `mariadbd` running instead of stopping it, because maintenance mode is on.
   mariadbd.stopped: "`mariadbd` has stopped."
   mariadbd.stopping: The supervisor signaled `mariadbd` to stop.
   signal.send_failed: A signal could not be sent to `mariadbd`.
-  stop.canceled: A pending stop was canceled because the member reached a primary component.
+  stop.canceled: A pending stop was canceled because the member became part of a primary component.
 
 Agent:
   agent.accept_failed: The HTTP server could not accept a connection.
   agent.listening: The agent's HTTP server is ready.
   diagnosis.changed: The cluster diagnosis changed, and a second poll confirmed the change. The level is INFO if the cluster is healthy or new, WARN if it is degraded or recovering, and ERROR otherwise.
   draining.changed: This member started or stopped draining its clients.
-  health.changed: The member's health check result changed. The level is ERROR for faults such as lost quorum, inconsistent data or stalled writes. It is WARN if `mariadbd` is running but unusable for another reason, and INFO for a normal start or stop.
+  health.changed: The member's health check result changed. The level is ERROR for faults such as lost quorum, inconsistent data or stalled writes. The level is WARN if `mariadbd` is running but unusable for another reason, and INFO for a normal start or stop.
   hook.spawn_failed: The `on-diagnosis` hooks could not be started.
   maintenance.expired: Maintenance mode is still on, although its planned end time has passed.
   maintenance.file_quarantined: An unreadable maintenance file was quarantined and replaced.
   maintenance.off: Maintenance mode was turned off.
   maintenance.on: Maintenance mode was turned on. Automatic recovery is paused.
   maintenance.save_failed: The maintenance file could not be written.
-  schema.read_failed: The agent could not read the table definitions that it compares between members.
+  schema.read_failed: The agent could not read the table definitions, which are needed to compare the members' schemas.
   session.kill_failed: The agent could not kill an idle session that is blocking the cluster.
   session.killed: The agent killed an idle session whose table lock blocked the cluster.
 
@@ -129,18 +129,18 @@ Proxy:
   proxy.peer_up: Another proxy has reconnected.
   proxy.peers_update_failed: The list of the other proxies' addresses could not be updated.
   proxy.peers_updated: The list of the other proxies' addresses changed.
-  proxy.poll_failed: HAProxy's admin socket did not respond. This is expected briefly during a start or reload.
+  proxy.poll_failed: HAProxy's admin socket did not respond. This event is expected for a short time while HAProxy starts or reloads.
   proxy.sessions_close_failed: After the writer changed, the proxy could not close sessions that were connected to the wrong member.
   proxy.sessions_closed: After the writer changed, the proxy closed sessions that were connected to the wrong member.
   proxy.starting: The proxy is starting HAProxy. The log entry shows the initial writer.
   proxy.stopping: The proxy is stopping HAProxy.
   proxy.writer: The writer changed. The level is WARN for a failover, and INFO otherwise.
   proxy.writer_change_failed: The proxy could not set the new writer during a switchover.
-  proxy.writer_save_failed: The proxy could not save the name of the current writer, which it reads at its next start.
+  proxy.writer_save_failed: The proxy could not save the name of the current writer for use after a restart.
 
 Arbitrator:
   arbitrator.api_failed: The arbitrator's HTTP server stopped. The arbitrator keeps voting.
-  arbitrator.decided: The arbitrator decided whether to join, stay or leave.
+  arbitrator.decided: The arbitrator decided whether to join the cluster, stay in it or leave it.
   arbitrator.step_failed: The arbitrator could not start or stop `garbd`. It will try again.
   garbd.adopted: The arbitrator took over a `garbd` that was already running.
   garbd.exited: "`garbd` exited unexpectedly."
@@ -161,5 +161,5 @@ Backup:
   binlog_archive.failed: This member failed to archive binlogs.
   binlog_archive.paused: This member cannot archive binlogs at the moment. Archiving usually resumes after the next full backup.
   binlog_archive.standby: This member is not archiving binlogs. Either another member is archiving them, or this member is not ready.
-  chown.failed: The backup job could not set up a backup directory while running as root. This is expected on some network file systems.
-  scratch.orphaned: The backup job killed a temporary `mariadbd` that an earlier task left behind.
+  chown.failed: The backup job could not set up a backup directory while running as root. This event is expected on some network file systems.
+  scratch.orphaned: The backup job killed a temporary `mariadbd` process left over from an earlier task.

@@ -18,6 +18,9 @@ if [ -f "$root/disk.img" ]; then
 else
   mount --bind "$root/vcap/store" /var/vcap/store
 fi
+# A directory that all VMs of the lab see, in place of a network share.
+mkdir -p "$root/../../share" /var/vcap/share
+mount --bind "$root/../../share" /var/vcap/share
 mount -t tmpfs -o size=16m,mode=1777 tmpfs /var/vcap/sys/run
 mount -t tmpfs -o size=512m,mode=1777 tmpfs /tmp
 # libfaketime names its shared memory after the PID. PIDs repeat across VMs, and it crashes on another VM's leftovers.

@@ -4,6 +4,7 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use super::member_status::{BackupSummary, BinlogArchiveState, MemberBackupStatus};
+use super::recovery_window::RecoveryWindow;
 use super::restore_rules::current_state_uuid_candidates;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::Observation;
@@ -55,9 +56,33 @@ impl<'a> ClusterBackupStatus<'a> {
         self.members.iter().filter_map(newest_of_member).min_by_key(|(_, entry)| entry.age_secs)
     }
 
-    /// Returns the best backup to restore, with the name of a member that reports it. Prefers the cluster's state UUID,
-    /// then verified backups, then the newest.
+    /// Returns the recovery window of the cluster's current data; `None` if no member reports one for its state UUID.
+    pub fn recovery_window(&self) -> Option<&'a RecoveryWindow> {
+        self.member_with_best_window()?.1.recovery_window.as_ref()
+    }
+
+    /// Prefers the archiving member, whose listing includes the segments that it has just written, and otherwise the
+    /// window that ends last.
+    fn member_with_best_window(&self) -> Option<(&'a str, &'a MemberBackupStatus)> {
+        let rank = |status: &MemberBackupStatus| {
+            let window = status.recovery_window.as_ref()?;
+            let is_current = self.state_uuids.is_empty() || self.state_uuids.contains(&window.state_uuid);
+            let is_archiving = status.archive_state == BinlogArchiveState::Archiving;
+            is_current.then_some((is_archiving, window.to, window.breaks.len(), window.verified_to))
+        };
+        self.members.iter().copied().filter(|(_, status)| rank(status).is_some()).max_by_key(|(_, status)| rank(status))
+    }
+
+    /// Returns the best backup to restore, with the name of a member that reports it. That is the backup that reaches
+    /// the end of the recovery window. Without a window, prefers the cluster's state UUID, then verified backups, then
+    /// the newest.
     pub fn best_restore_candidate(&self) -> Option<(&'a str, &'a BackupSummary)> {
+        if let Some((member, status)) = self.member_with_best_window()
+            && let Some(window) = &status.recovery_window
+            && let Some(backup) = status.backups.iter().find(|backup| backup.name == window.backup)
+        {
+            return Some((member, backup));
+        }
         let kinds = [(false, true), (false, false), (true, true), (true, false)];
         kinds.into_iter().find_map(|kind| {
             self.newest_matching(|backup| (self.has_foreign_state_uuid(backup), backup.verified) == kind)
@@ -100,9 +125,15 @@ impl<'a> ClusterBackupStatus<'a> {
     }
 
     /// Returns the age of the newest verified backup that has the cluster's state UUID.
+    ///
+    /// A wrong clock must not make a backup look recent. Backups dated in the future are therefore ignored, and the
+    /// highest age that any member reports counts.
     pub fn verified_backup_age_secs(&self) -> Option<u64> {
-        self.newest_matching(|backup| backup.verified && !self.has_foreign_state_uuid(backup))
-            .map(|(_, backup)| backup.age_secs)
+        let (_, newest) = self.newest_matching(|backup| {
+            backup.verified && !backup.is_dated_in_future && !self.has_foreign_state_uuid(backup)
+        })?;
+        let reports = self.members.iter().flat_map(|(_, status)| &status.backups);
+        reports.filter(|backup| backup.name == newest.name).map(|backup| backup.age_secs).max()
     }
 
     /// Returns whether the cluster's newest verified backup is within the `verified_within` limit.

@@ -1,7 +1,9 @@
 //! Backup metadata, verification records and the retention rule.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use galera::binlog::{BinlogCommitId, TransactionId};
 use galera::position::Position;
 use galera::timestamp::Timestamp;
 use galera::uuid::Uuid;
@@ -14,12 +16,13 @@ use super::binlog_chain::BackupChainPosition;
 pub struct BackupManifest {
     /// Name of the backup and of its directory in the repository.
     pub name: String,
-    /// One more than the highest number among existing backups. Orders backups without relying on clocks.
+    /// Orders the backups. Higher than the number of every existing backup, even if a clock is wrong.
     pub sequence_number: u64,
     pub cluster: String,
     /// Name of the member from which the backup was taken.
     pub taken_from: String,
     pub finished_at: Timestamp,
+    pub trigger: BackupTrigger,
     /// Galera position of the last transaction in the backup.
     pub position: Position,
     /// Lowest seqno that InnoDB may report for the restored data. Never above the seqno of the backup's last InnoDB
@@ -34,10 +37,13 @@ pub struct BackupManifest {
     pub server_version: String,
     /// Version of the `galera-backup` executable that took the backup.
     pub tool_version: String,
-    /// The source server's `lower_case_table_names`. A server needs the same value to find the restored tables.
-    pub lower_case_table_names: u8,
+    /// The source server's values of the variables that change the meaning of a statement or an index, by name.
+    pub server_settings: BTreeMap<String, String>,
     /// Names of the databases in the backup, excluding system databases.
     pub databases: Vec<String>,
+    /// User tables that do not use InnoDB, as `database/table` in the encoding of file names. Galera does not replicate
+    /// their rows, so the backup has only those that were written on the source member.
+    pub non_innodb_tables: Vec<String>,
     /// Checksums of a sample of tables that did not change while the backup was taken.
     pub table_checksums: Vec<TableChecksum>,
     /// The age public keys to which the backup is encrypted; empty if it is not encrypted.
@@ -48,6 +54,34 @@ pub struct BackupManifest {
     pub stored_bytes: u64,
     /// SHA-256 of the stored (compressed and encrypted) data file, in hex.
     pub sha256: String,
+}
+
+/// The reason why a backup was taken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BackupTrigger {
+    /// A command, an errand or BOSH Backup and Restore.
+    Operator,
+    Schedule,
+    /// No usable backup of the current data existed, or binlog archiving could not continue from the newest one.
+    NoUsableBackup,
+    /// The recovery window had a break.
+    WindowBreak,
+    /// A server setting that binlog replay depends on differed from the newest backup.
+    SettingsChange,
+}
+
+impl BackupTrigger {
+    /// Returns whether the job took the backup outside its schedule.
+    pub fn is_automatic(self) -> bool {
+        !matches!(self, BackupTrigger::Operator | BackupTrigger::Schedule)
+    }
+}
+
+/// Returns whether `time` is so far ahead of `now` that one of the two clocks must be wrong.
+pub fn is_in_future(time: Timestamp, now: Timestamp) -> bool {
+    const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
+    time.saturating_sub(MAX_CLOCK_SKEW) > now
 }
 
 impl BackupManifest {
@@ -80,10 +114,36 @@ pub struct TableChecksum {
 /// Record of a test restore of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerificationRecord {
+    /// One more than the highest number among the records of all backups. Orders verifications without relying on
+    /// clocks.
+    pub sequence_number: u64,
     pub verified_at: Timestamp,
     /// Name of the member that ran the verification.
     pub member: String,
     pub result: VerificationResult,
+    /// Outcome of the last replay of this backup's binlogs that reached a verdict, which may be from an earlier
+    /// verification. `None` if there was none.
+    pub replay: Option<ReplayRecord>,
+}
+
+/// Outcome of replaying archived binlogs on a restored backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplayRecord {
+    /// Sequence number of the verification record that first reported this outcome.
+    pub sequence_number: u64,
+    /// Last commit that was applied, or the backup's own last commit if none was.
+    pub replayed_to: BinlogCommitId,
+    pub failure: Option<ReplayFailure>,
+}
+
+/// A fault in the archived binlogs. Failures of the repository, the keys or the VM are not recorded as such.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum ReplayFailure {
+    /// The server could not apply a transaction.
+    Transaction { id: TransactionId, time: Timestamp, reason: String },
+    /// The segment between these commits is corrupt, truncated or not authentic.
+    Segment { after: BinlogCommitId, last: BinlogCommitId, reason: String },
 }
 
 /// Outcome of a test restore of a backup.
@@ -95,6 +155,8 @@ pub enum VerificationResult {
         tables: usize,
         /// Seconds from the start of the restore until a server was running on the data.
         restore_secs: u64,
+        /// Tables that cannot be restored because they were already broken in the cluster, as `database.table`.
+        broken_tables: Vec<String>,
     },
     /// The backup itself is damaged. Failures of the repository, the keys or the VM are not recorded as corruption.
     Corrupt { reason: String },
@@ -114,6 +176,24 @@ impl StoredBackup {
             VerificationResult::Passed { restore_secs, .. } => Some(restore_secs),
             VerificationResult::Corrupt { .. } => None,
         }
+    }
+
+    /// Returns the tables that the last verification left out because they were already broken in the cluster.
+    pub fn broken_tables(&self) -> &[String] {
+        match self.verification.as_ref().map(|record| &record.result) {
+            Some(VerificationResult::Passed { broken_tables, .. }) => broken_tables,
+            _ => &[],
+        }
+    }
+
+    /// Returns the outcome of the last replay of this backup's binlogs.
+    pub fn replay(&self) -> Option<&ReplayRecord> {
+        self.verification.as_ref()?.replay.as_ref()
+    }
+
+    /// Returns whether the backup passed a test restore, and its binlogs have not failed one.
+    pub fn is_fully_verified(&self) -> bool {
+        self.verified_restore_secs().is_some() && self.replay().is_none_or(|replay| replay.failure.is_none())
     }
 
     /// Returns whether the last verification found the backup to be corrupt.

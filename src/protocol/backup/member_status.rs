@@ -7,6 +7,7 @@ use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use super::recovery_window::RecoveryWindow;
 
 /// Status of the `backup` job on one member. Ages are measured with that member's clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,10 @@ pub struct MemberBackupStatus {
     pub is_writer: bool,
     /// The most recent usable backups in the repository, oldest first.
     pub backups: Vec<BackupSummary>,
+    /// The window of the repository as this member last listed it; `None` without a usable backup.
+    pub recovery_window: Option<RecoveryWindow>,
+    /// Whether the repository is on this member's own disk.
+    pub is_local_repository: bool,
     /// Tasks that failed on this member and have not succeeded on any member since.
     pub failures: Vec<BackupTaskFailure>,
     pub archive_state: BinlogArchiveState,
@@ -45,6 +50,24 @@ pub enum BackupTask {
     Restore,
     /// List the backups in the repository.
     List,
+    /// Check the MACs of the listed files. Files that fail are ignored, so other tasks continue.
+    Authenticate,
+    /// Delete expired backups, unfinished backups and unneeded binlogs. Part of `take`, which does not fail with it.
+    Prune,
+}
+
+impl BackupTask {
+    /// Returns the sequence number of the newest backup, or for a verification that of the newest record of a passed
+    /// one. Returns 0 if there is none.
+    pub fn last_success(self, backups: &[StoredBackup]) -> u64 {
+        let sequence_number = |backup: &StoredBackup| match self {
+            BackupTask::Verify => {
+                backup.verification.as_ref().filter(|_| backup.is_fully_verified()).map(|record| record.sequence_number)
+            }
+            _ => Some(backup.manifest.sequence_number),
+        };
+        backups.iter().filter_map(sequence_number).max().unwrap_or(0)
+    }
 }
 
 impl Display for BackupTask {
@@ -54,6 +77,8 @@ impl Display for BackupTask {
             BackupTask::Verify => "verify the backup",
             BackupTask::Restore => "restore a backup",
             BackupTask::List => "list the backups",
+            BackupTask::Authenticate => "authenticate the repository",
+            BackupTask::Prune => "remove old backups and binlogs",
         })
     }
 }
@@ -72,8 +97,12 @@ pub struct BackupSummary {
     /// Galera position of the last transaction in the backup.
     pub position: Position,
     pub age_secs: u64,
-    /// Whether the backup passed a test restore.
+    /// Whether this member's clock is well before the backup's time, so that `age_secs` means nothing.
+    pub is_dated_in_future: bool,
+    /// Whether the backup passed a test restore, and its binlogs have not failed one.
     pub verified: bool,
+    /// Tables that the test restore could not read because they were already broken in the cluster.
+    pub broken_tables: Vec<String>,
     /// Whether the backup has a binlog position, so that archived binlogs can be applied to it.
     pub has_chain_position: bool,
 }
@@ -85,12 +114,15 @@ pub struct BackupTaskFailure {
     pub failed_at: Timestamp,
     /// Error message; empty if the process was killed before it could record one.
     pub reason: String,
+    /// The task's [last success](BackupTask::last_success) in the first listing of the repository after the failure.
+    /// `None` until the daemon has made that listing.
+    pub last_success: Option<u64>,
 }
 
 impl BackupTaskFailure {
     /// Returns a verification failure if member `local_name` found the newest backup to be corrupt.
     pub fn from_corrupt_newest_backup(backups: &[StoredBackup], local_name: &str) -> Option<BackupTaskFailure> {
-        let VerificationRecord { verified_at, member, result: VerificationResult::Corrupt { reason } } =
+        let VerificationRecord { verified_at, member, result: VerificationResult::Corrupt { reason }, .. } =
             backups.last()?.verification.as_ref()?
         else {
             return None;
@@ -99,16 +131,13 @@ impl BackupTaskFailure {
             task: BackupTask::Verify,
             failed_at: *verified_at,
             reason: reason.clone(),
+            last_success: None,
         })
     }
 
     /// Returns whether the failed task has not succeeded on any member since the failure.
     pub fn is_unresolved(&self, backups: &[StoredBackup]) -> bool {
-        let done = |backup: &StoredBackup| match self.task {
-            BackupTask::Take => Some(backup.manifest.finished_at),
-            _ => backup.verified_restore_secs().and(backup.verification.as_ref()).map(|verified| verified.verified_at),
-        };
-        backups.iter().rev().find_map(done) <= Some(self.failed_at)
+        self.last_success.is_none_or(|before| self.task.last_success(backups) <= before)
     }
 }
 

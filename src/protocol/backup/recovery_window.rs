@@ -1,0 +1,345 @@
+//! The recovery window: the period to which the cluster can be restored, computed from a listing of the repository.
+//!
+//! Status, `list`, restore plans, metrics and the choice of a default backup all come from [`BackupCoverage`]. It
+//! orders backups and verifications by sequence number, and commits by seqno. Times are only displayed.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+
+use galera::binlog::{BinlogCommitId, TransactionId};
+use galera::timestamp::Timestamp;
+use galera::uuid::Uuid;
+use serde::{Deserialize, Serialize};
+
+use super::binlog_chain::BinlogSegment;
+use super::manifest_and_retention::{ReplayFailure, ReplayRecord, StoredBackup};
+
+/// The most recent period without a gap to which the cluster can be restored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoveryWindow {
+    pub from: Timestamp,
+    /// Time of the last commit that can be recovered. It does not advance while the cluster is idle.
+    pub to: Timestamp,
+    /// End of the gapless period that test restores have covered, starting at the window's oldest verified backup.
+    /// `None` if no backup in the window is verified.
+    pub verified_to: Option<Timestamp>,
+    /// Name of the backup that reaches `to`.
+    pub backup: String,
+    pub state_uuid: Uuid,
+    /// Whether binlogs are archived. If not, only the full backups between `from` and `to` can be restored.
+    pub has_binlogs: bool,
+    /// The reasons why commits after `to` cannot be recovered. A new backup clears them and starts a new window.
+    pub breaks: Vec<WindowBreak>,
+}
+
+impl Display for RecoveryWindow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scope = if self.has_binlogs { "" } else { " (full backups only)" };
+        write!(f, "recoverable from {} to {}{scope}, ", self.from, self.to)?;
+        match self.verified_to {
+            Some(time) => write!(f, "verified up to {time}"),
+            None => f.write_str("not verified"),
+        }
+    }
+}
+
+/// The reason why archived transactions cannot be recovered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum WindowBreak {
+    /// The chain has later segments, but none that follows the commit `after`.
+    MissingSegment { after: BinlogCommitId },
+    /// A verification could not read the segment that follows the commit `after`.
+    UnreadableSegment { after: BinlogCommitId, reason: String },
+    /// A verification could not apply this transaction.
+    ReplayFailed { transaction: TransactionId, time: Timestamp, reason: String },
+    /// The newest binlogs belong to a chain whose backups are all deleted or corrupt.
+    BinlogsWithoutBackup { chain: String },
+}
+
+impl Display for WindowBreak {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MissingSegment { after } => {
+                write!(f, "a binlog segment is missing after transaction {} at {}", after.seqno, after.time)
+            }
+            Self::UnreadableSegment { after, reason } => {
+                write!(
+                    f,
+                    "the binlog segment after transaction {} at {} is unreadable: {reason}",
+                    after.seqno, after.time
+                )
+            }
+            Self::ReplayFailed { transaction, time, reason } => {
+                write!(f, "transaction {transaction} at {time} cannot be replayed: {reason}")
+            }
+            Self::BinlogsWithoutBackup { chain } => {
+                write!(f, "the newest binlogs follow backup {chain}, which is missing or corrupt")
+            }
+        }
+    }
+}
+
+impl From<&ReplayFailure> for WindowBreak {
+    fn from(failure: &ReplayFailure) -> WindowBreak {
+        match failure.clone() {
+            ReplayFailure::Transaction { id, time, reason } => Self::ReplayFailed { transaction: id, time, reason },
+            ReplayFailure::Segment { after, reason, .. } => Self::UnreadableSegment { after, reason },
+        }
+    }
+}
+
+/// How far one backup can be restored with the archived binlogs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupReach<'a> {
+    pub backup: &'a StoredBackup,
+    /// Last commit that can be recovered. This is the backup's own last commit if no binlogs can be applied.
+    pub end: BinlogCommitId,
+    /// Last commit of the gapless segments that follow the backup, even if a verification has failed before it.
+    pub archived_end: BinlogCommitId,
+    /// The reason why later transactions of the backup's chain cannot be recovered from this backup.
+    pub stopped_by: Option<WindowBreak>,
+}
+
+impl BackupReach<'_> {
+    /// Returns the last commit that can be recovered from binlogs; `None` if the backup reaches only its own position.
+    pub fn last_binlog_commit(&self) -> Option<BinlogCommitId> {
+        (self.end.seqno > start_of(self.backup).seqno).then_some(self.end)
+    }
+
+    /// Returns the last commit that a test restore has reached; `None` if the backup is not verified.
+    fn verified_end(&self) -> Option<BinlogCommitId> {
+        self.backup.verified_restore_secs()?;
+        let start = start_of(self.backup);
+        Some(self.backup.replay().map_or(start, |replay| replay.replayed_to.min(self.end).max(start)))
+    }
+
+    /// Returns whether `end` includes everything in the `later` backup of the same chain.
+    fn connects_to(&self, later: &StoredBackup) -> bool {
+        share_chain(self.backup, later) && self.end.seqno >= start_of(later).seqno
+    }
+}
+
+/// What can be restored from a repository.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupCoverage<'a> {
+    /// The reach of each backup that is not known to be corrupt, oldest first.
+    pub reaches: Vec<BackupReach<'a>>,
+    /// `None` if every backup is corrupt, or there is none.
+    pub window: Option<RecoveryWindow>,
+}
+
+impl<'a> BackupCoverage<'a> {
+    /// Computes the coverage from all `backups`, oldest first, and the `segments` of all chains.
+    ///
+    /// The window ignores backups whose state UUID or MariaDB series differs from that of the newest usable backup.
+    pub fn new(backups: &'a [StoredBackup], segments: &[BinlogSegment]) -> BackupCoverage<'a> {
+        let mut by_chain: BTreeMap<&str, Vec<&BinlogSegment>> = BTreeMap::new();
+        for segment in segments.iter().filter(|segment| segment.after.seqno < segment.last.seqno) {
+            by_chain.entry(&segment.chain).or_default().push(segment);
+        }
+        let chains: BTreeMap<&str, ChainIndex> =
+            by_chain.into_iter().map(|(name, segments)| (name, ChainIndex::new(segments))).collect();
+        let reaches: Vec<BackupReach> = backups
+            .iter()
+            .filter(|backup| !backup.is_corrupt())
+            .map(|backup| find_reach(backup, backups, chain_of(backup).and_then(|name| chains.get(name))))
+            .collect();
+        let window = find_window(&reaches, &chains);
+        BackupCoverage { reaches, window }
+    }
+
+    /// Returns the reach of the backup called `name`; `None` if that backup is corrupt or does not exist.
+    pub fn reach_of(&self, name: &str) -> Option<&BackupReach<'a>> {
+        self.reaches.iter().find(|reach| reach.backup.manifest.name == name)
+    }
+
+    /// Returns the backups whose binlogs no verification has replayed up to the next backup, oldest first. The newest
+    /// backup is left out, because its binlogs keep growing.
+    pub fn backups_with_unverified_binlogs(&self) -> Vec<&BackupReach<'a>> {
+        let current = current_reaches(&self.reaches);
+        let is_pending = |reach: &BackupReach, next: &BackupReach| {
+            let needed = match share_chain(reach.backup, next.backup) {
+                true => reach.end.seqno.min(start_of(next.backup).seqno),
+                false => reach.end.seqno,
+            };
+            let has_replayed = |other: &&BackupReach| {
+                is_same_or_older_in_chain(other.backup, reach.backup)
+                    && other.verified_end().is_some_and(|end| end.seqno >= needed)
+            };
+            needed > start_of(reach.backup).seqno && !current.iter().any(has_replayed)
+        };
+        let pairs = current.iter().zip(current.iter().skip(1));
+        pairs.filter(|(reach, next)| is_pending(reach, next)).map(|(reach, _)| *reach).collect()
+    }
+
+    /// Returns the commit up to which `reach` must be replayed to meet the binlogs that are already verified.
+    pub fn end_of_unverified_binlogs(&self, reach: &BackupReach) -> BinlogCommitId {
+        let later = self.reaches.iter().map(|other| other.backup).filter(|other| {
+            share_chain(reach.backup, other)
+                && !is_same_or_older_in_chain(other, reach.backup)
+                && other.replay().is_some()
+        });
+        let starts = later.filter_map(|other| Some(other.manifest.chain_position.as_ref()?.last_commit));
+        starts.fold(reach.archived_end, BinlogCommitId::min)
+    }
+}
+
+/// The segments of one chain, indexed so that the reach of many backups is cheap to find.
+struct ChainIndex<'a> {
+    segments: Vec<&'a BinlogSegment>,
+    /// For each commit that a segment follows, the furthest commit that gapless segments reach from there.
+    furthest_from: BTreeMap<BinlogCommitId, BinlogCommitId>,
+    last_commit: Option<BinlogCommitId>,
+}
+
+impl<'a> ChainIndex<'a> {
+    fn new(mut segments: Vec<&'a BinlogSegment>) -> ChainIndex<'a> {
+        segments.sort_by_key(|segment| segment.after);
+        let mut furthest_from: BTreeMap<BinlogCommitId, BinlogCommitId> = BTreeMap::new();
+        for segment in segments.iter().rev() {
+            let end = furthest_from.get(&segment.last).copied().unwrap_or(segment.last);
+            let furthest = furthest_from.entry(segment.after).or_insert(end);
+            *furthest = end.max(*furthest);
+        }
+        let last_commit = segments.iter().map(|segment| segment.last).max();
+        ChainIndex { segments, furthest_from, last_commit }
+    }
+
+    /// Returns the last commit of [`segments_to_replay`](super::binlog_chain::segments_to_replay).
+    fn gapless_end(&self, start: BinlogCommitId) -> Option<BinlogCommitId> {
+        self.segments
+            .iter()
+            .filter(|segment| segment.last.seqno > start.seqno)
+            .filter(|segment| segment.after.seqno < start.seqno || segment.after == start)
+            .map(|segment| self.furthest_from.get(&segment.last).copied().unwrap_or(segment.last))
+            .max()
+    }
+
+    fn contains(&self, after: BinlogCommitId, last: BinlogCommitId) -> bool {
+        self.segments.iter().any(|segment| segment.after == after && segment.last == last)
+    }
+}
+
+/// Returns the seqno and time of the last commit in the backup itself.
+fn start_of(backup: &StoredBackup) -> BinlogCommitId {
+    match &backup.manifest.chain_position {
+        Some(point) => BinlogCommitId { seqno: point.last_commit.seqno, time: point.time },
+        None => BinlogCommitId { seqno: backup.manifest.position.seqno(), time: backup.manifest.finished_at },
+    }
+}
+
+fn chain_of(backup: &StoredBackup) -> Option<&str> {
+    Some(&backup.manifest.chain_position.as_ref()?.chain)
+}
+
+fn share_chain(a: &StoredBackup, b: &StoredBackup) -> bool {
+    chain_of(a).is_some() && chain_of(a) == chain_of(b)
+}
+
+fn is_same_or_older_in_chain(backup: &StoredBackup, other: &StoredBackup) -> bool {
+    share_chain(backup, other) && start_of(backup).seqno <= start_of(other).seqno
+}
+
+fn find_reach<'a>(backup: &'a StoredBackup, all: &[StoredBackup], chain: Option<&ChainIndex>) -> BackupReach<'a> {
+    let start = start_of(backup);
+    let mut reach = BackupReach { backup, end: start, archived_end: start, stopped_by: None };
+    let (Some(point), Some(chain)) = (&backup.manifest.chain_position, chain) else { return reach };
+    reach.archived_end = chain.gapless_end(point.last_commit).unwrap_or(start);
+    reach.end = reach.archived_end;
+    if chain.last_commit.is_some_and(|last| last.seqno > reach.end.seqno) {
+        reach.stopped_by = Some(WindowBreak::MissingSegment { after: reach.end });
+    }
+    let replays =
+        || all.iter().filter(|other| share_chain(backup, other)).filter_map(|other| Some((other, other.replay()?)));
+    for (tested, replay) in replays() {
+        let Some(failure) = &replay.failure else { continue };
+        let (applies, last_good) = match failure {
+            // A newer backup may succeed: it has the cluster's own rows, which the replay failed to reproduce.
+            ReplayFailure::Transaction { .. } => (is_same_or_older_in_chain(backup, tested), replay.replayed_to),
+            ReplayFailure::Segment { after, last, .. } => {
+                (start.seqno < last.seqno && chain.contains(*after, *last), *after)
+            }
+        };
+        let is_disproved = || replays().any(|(other, later)| disproves(other, later, tested, replay));
+        if applies && last_good.seqno < reach.end.seqno && !is_disproved() {
+            reach.end = last_good.max(start);
+            reach.stopped_by = Some(failure.into());
+        }
+    }
+    reach
+}
+
+/// Returns whether the replay `later` of backup `other` has succeeded where the replay `failed` of `tested` did not.
+fn disproves(other: &StoredBackup, later: &ReplayRecord, tested: &StoredBackup, failed: &ReplayRecord) -> bool {
+    later.sequence_number > failed.sequence_number
+        && match &failed.failure {
+            Some(ReplayFailure::Transaction { id, .. }) => {
+                is_same_or_older_in_chain(other, tested) && TransactionId::from(later.replayed_to) >= *id
+            }
+            Some(ReplayFailure::Segment { last, .. }) => {
+                start_of(other).seqno < last.seqno && later.replayed_to.seqno >= last.seqno
+            }
+            None => false,
+        }
+}
+
+/// Returns the reaches whose backups have the state UUID and MariaDB series of the newest one.
+fn current_reaches<'r, 'a>(reaches: &'r [BackupReach<'a>]) -> Vec<&'r BackupReach<'a>> {
+    let Some(newest) = reaches.last().map(|reach| &reach.backup.manifest) else { return Vec::new() };
+    let is_current = |reach: &&BackupReach| {
+        reach.backup.manifest.position.state_uuid() == newest.position.state_uuid()
+            && reach.backup.manifest.matches_server_series(&newest.server_version)
+    };
+    reaches.iter().filter(is_current).collect()
+}
+
+/// Returns the reach with the latest end, preferring newer backups. A forced bootstrap reuses seqnos, so they are
+/// compared only within one chain or one epoch.
+fn furthest_reach<'r, 'a>(current: &[&'r BackupReach<'a>]) -> Option<&'r BackupReach<'a>> {
+    let newest = current.last()?.backup;
+    let is_comparable = |reach: &&BackupReach| {
+        share_chain(reach.backup, newest) || reach.backup.manifest.epoch_id == newest.manifest.epoch_id
+    };
+    current.iter().copied().filter(is_comparable).max_by_key(|reach| reach.end.seqno)
+}
+
+fn find_window(reaches: &[BackupReach], chains: &BTreeMap<&str, ChainIndex>) -> Option<RecoveryWindow> {
+    let current = current_reaches(reaches);
+    let best = furthest_reach(&current)?;
+    let has_binlogs = chain_of(best.backup).is_some() && !chains.is_empty();
+    let mut oldest = best;
+    for reach in current.iter().rev() {
+        let is_older = reach.backup.manifest.sequence_number < oldest.backup.manifest.sequence_number;
+        if is_older && (!has_binlogs || reach.connects_to(oldest.backup)) {
+            oldest = reach;
+        }
+    }
+    let in_window = current.iter().filter(|reach| {
+        reach.backup.manifest.sequence_number >= oldest.backup.manifest.sequence_number
+            && (!has_binlogs || share_chain(reach.backup, best.backup))
+    });
+    let mut verified_to: Option<BinlogCommitId> = None;
+    for reach in in_window {
+        if !has_binlogs || verified_to.is_none_or(|end| start_of(reach.backup).seqno <= end.seqno) {
+            verified_to = verified_to.max(reach.verified_end());
+        }
+    }
+    let without_backup = chains.iter().filter(|(name, chain)| {
+        // Nothing records the state UUID of these binlogs, so their seqnos alone do not show that they are newer.
+        chain.last_commit.is_some_and(|last| last.seqno > best.end.seqno && last.time >= best.end.time)
+            && !reaches.iter().any(|reach| chain_of(reach.backup) == Some(name))
+    });
+    let without_backup = without_backup.map(|(name, _)| WindowBreak::BinlogsWithoutBackup { chain: (*name).into() });
+    let to = best.end.time.max(start_of(best.backup).time);
+    let from = start_of(oldest.backup).time.min(to);
+    Some(RecoveryWindow {
+        from,
+        to,
+        verified_to: verified_to.map(|end| end.time.max(from).min(to)),
+        backup: best.backup.manifest.name.clone(),
+        state_uuid: best.backup.manifest.position.state_uuid(),
+        has_binlogs,
+        breaks: best.stopped_by.iter().cloned().chain(without_backup).collect(),
+    })
+}

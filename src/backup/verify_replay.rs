@@ -1,0 +1,96 @@
+//! Replays a backup's archived binlogs as part of its verification, and writes the verification's records.
+
+use anyhow::{Error, Result};
+use galera::binlog::{BinlogCommitId, TransactionId};
+use host::clock;
+use protocol::backup::manifest_and_retention::{
+    ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult,
+};
+
+use crate::binlog_replay::{ReplayFailed, replay_binlogs};
+use crate::context_and_task_lock::BackupContext;
+use crate::output::print_wrapped;
+use crate::repository::SegmentUnreadable;
+use crate::restore_point::RestorePoint;
+use crate::rules::recovery_target::{RecoveryTarget, TargetUnreachable};
+use crate::unpack_and_prepare::PreparedDatadir;
+
+/// How far a replay got, and the fault in the binlogs that stopped it.
+pub(crate) struct ReplayOutcome {
+    pub replayed_to: BinlogCommitId,
+    pub failure: Option<ReplayFailure>,
+}
+
+/// Applies the binlogs from the backup's last commit `start` up to the commit `end`. A fault in the binlogs is an
+/// outcome. An error means that the repository, the keys or this VM have failed, which says nothing about the binlogs.
+pub(crate) fn replay_up_to(
+    context: &BackupContext,
+    data: &PreparedDatadir,
+    stored: &StoredBackup,
+    start: BinlogCommitId,
+    end: BinlogCommitId,
+) -> Result<ReplayOutcome> {
+    if end.seqno <= start.seqno {
+        return Ok(ReplayOutcome { replayed_to: start, failure: None });
+    }
+    let target = RecoveryTarget::Transaction(end.into());
+    let point =
+        match RestorePoint::resolve(&context.repository, stored.clone(), target, Some(context.spool_dir()), |_| ()) {
+            Ok(point) => point,
+            Err(error) => {
+                // Nothing has been applied yet, so the binlogs before an unreadable segment can still be tested.
+                let unreadable = error.downcast_ref::<SegmentUnreadable>().map(|unreadable| unreadable.segment.after);
+                let before = match unreadable.filter(|after| after.seqno < end.seqno) {
+                    Some(after) => replay_up_to(context, data, stored, start, after)?,
+                    None => ReplayOutcome { replayed_to: start, failure: None },
+                };
+                return if before.failure.is_some() { Ok(before) } else { classify_failure(error, before.replayed_to) };
+            }
+        };
+    if let Err(error) = replay_binlogs(context, data, &point) {
+        return classify_failure(error, start);
+    }
+    if let Some(last) = &point.replay.last_applied {
+        print_wrapped(&format!("Applied its binlogs: {} transactions, up to {last}.", point.replay.applied));
+    }
+    Ok(ReplayOutcome { replayed_to: end, failure: None })
+}
+
+/// Converts `error` to an outcome if the binlogs caused it. `replayed_to` is a commit that is known to be applied.
+fn classify_failure(error: Error, mut replayed_to: BinlogCommitId) -> Result<ReplayOutcome> {
+    let failure = if let Some(failed) = error.downcast_ref::<ReplayFailed>() {
+        replayed_to = failed.last_applied.unwrap_or(replayed_to);
+        ReplayFailure::Transaction { id: failed.transaction, time: failed.time, reason: failed.reason.clone() }
+    } else if let Some(SegmentUnreadable { segment, reason }) = error.downcast_ref() {
+        ReplayFailure::Segment { after: segment.after, last: segment.last, reason: reason.clone() }
+    } else if let Some(TargetUnreachable::DivergedChain) = error.downcast_ref() {
+        ReplayFailure::Transaction {
+            id: TransactionId { seqno: replayed_to.seqno, index: 1 },
+            time: replayed_to.time,
+            reason: "the archived binlogs do not continue from the backup".into(),
+        }
+    } else {
+        return Err(error);
+    };
+    Ok(ReplayOutcome { replayed_to, failure: Some(failure) })
+}
+
+/// Writes a verification record. Without an `outcome`, it keeps that of the previous replay, so that an interrupted
+/// verification does not erase a known fault.
+pub(crate) fn record_verification(
+    context: &BackupContext,
+    stored: &StoredBackup,
+    result: VerificationResult,
+    outcome: Option<ReplayOutcome>,
+) -> Result<()> {
+    let backups = context.repository.inventory()?.backups;
+    let numbers = backups.iter().filter_map(|backup| Some(backup.verification.as_ref()?.sequence_number));
+    let sequence_number = numbers.max().unwrap_or(0).saturating_add(1);
+    let replay = match outcome {
+        Some(ReplayOutcome { replayed_to, failure }) => Some(ReplayRecord { sequence_number, replayed_to, failure }),
+        None => stored.replay().cloned(),
+    };
+    let member = context.member.instance.clone();
+    let record = VerificationRecord { sequence_number, verified_at: clock::now(), member, result, replay };
+    context.repository.record_verification(&stored.manifest.name, &record)
+}

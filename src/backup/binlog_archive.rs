@@ -10,7 +10,6 @@ use protocol::backup::member_status::BinlogArchiveState;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
-use crate::repository::segment_object_key;
 
 /// Target size of an archived binlog segment. A segment ends with the first commit beyond this size.
 const SEGMENT_BYTES: u64 = 64 << 20;
@@ -33,11 +32,12 @@ enum SegmentRemainder {
 }
 
 /// Archives all transactions that are not yet in the repository. `saved_cursor` carries the end of the chain from one
-/// call to the next, so that the segments need not be listed every time.
+/// call to the next, so that the segments need not be listed every time. Calls `on_segment` for each segment written.
 pub(crate) fn archive_pending_binlogs(
     context: &BackupContext,
     backups: &[StoredBackup],
     saved_cursor: &mut Option<BinlogArchiveCursor>,
+    on_segment: impl Fn(BinlogSegment),
 ) -> Result<BinlogArchiveState> {
     let before = saved_cursor.take();
     let mut server = context.connect_to_server()?;
@@ -57,7 +57,7 @@ pub(crate) fn archive_pending_binlogs(
     };
     let mut marked = false;
     loop {
-        match archive_next_segment(context, &log, point, &mut cursor)? {
+        match archive_next_segment(context, &log, point, &mut cursor, &on_segment)? {
             SegmentRemainder::ChainBroken(BinlogChainBreak::Gap) => return missing,
             SegmentRemainder::ChainBroken(BinlogChainBreak::LocalSchemaChange) => {
                 return Ok(BinlogArchiveState::LocalSchemaChange { backup: manifest.name.clone() });
@@ -85,6 +85,7 @@ fn archive_next_segment(
     log: &BinlogFilesSnapshot,
     newest: &BackupChainPosition,
     cursor: &mut BinlogArchiveCursor,
+    on_segment: impl Fn(BinlogSegment),
 ) -> Result<SegmentRemainder> {
     let Some(from) = log.find_commit(cursor.last_commit, cursor.local_range.as_ref()) else {
         return Ok(SegmentRemainder::ChainBroken(BinlogChainBreak::Gap));
@@ -120,15 +121,8 @@ fn archive_next_segment(
         remainder == SegmentRemainder::Nothing
     });
     if !ranges.is_empty() {
-        let segment = BinlogSegment {
-            chain: cursor.chain.clone(),
-            after: cursor.last_commit,
-            last: last.0,
-            encrypted: context.repository.keys.is_encryption_enabled(),
-        };
-        context
-            .repository
-            .write_object(&segment_object_key(&segment), bytes, |writer| log.copy_ranges(&ranges, writer))?;
+        let copy = |writer: &mut dyn std::io::Write| log.copy_ranges(&ranges, writer);
+        on_segment(context.repository.write_segment(&cursor.chain, cursor.last_commit, last.0, bytes, copy)?);
     }
     (cursor.last_commit, cursor.local_range) = (last.0, Some(last.1));
     Ok(chain_break.map_or(remainder, SegmentRemainder::ChainBroken))

@@ -4,6 +4,7 @@
 //! Each of these duties has its own thread, because both the repository and the server may hang.
 
 mod scheduler;
+mod segment_cache;
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,10 +14,12 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::{backup_status_file, clock, log};
-use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::binlog_chain::BinlogSegment;
+use protocol::backup::manifest_and_retention::{StoredBackup, is_in_future};
 use protocol::backup::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
 };
+use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
@@ -24,8 +27,10 @@ use protocol::types::observation::PeerStatus;
 use crate::binlog_archive;
 use crate::context_and_task_lock::BackupContext;
 use crate::rules::task_assignment_and_schedule::should_archive_binlogs;
+use crate::storage::config::StorageConfig;
 
-/// Number of recent backups included in the member's status, in addition to the newest verified one.
+/// Number of recent backups included in the member's status, in addition to the newest verified one and the one
+/// that ends the recovery window.
 const MAX_REPORTED_BACKUPS: usize = 5;
 
 struct BackupDaemon<'a> {
@@ -38,9 +43,16 @@ struct BackupDaemon<'a> {
 struct BackupDaemonState {
     /// Result of the last successful listing of the repository; `None` until there is one.
     backups: Option<Vec<StoredBackup>>,
+    recovery_window: Option<RecoveryWindow>,
+    /// Segments that this member has archived since the last poll of the repository.
+    new_segments: Vec<BinlogSegment>,
+    /// Whether the last archived segment has been deleted, so that archiving must resume from an earlier commit.
+    is_chain_end_lost: bool,
     server_version: Option<String>,
     /// Error from the last attempt to list the repository; `None` if it succeeded.
     list_failure: Option<BackupTaskFailure>,
+    /// Describes the files that failed authentication in the last listing.
+    authentication_failure: Option<BackupTaskFailure>,
     is_writer: bool,
     archive_state: BinlogArchiveState,
     /// All transactions committed before this instant have been archived.
@@ -104,6 +116,9 @@ impl BackupDaemon<'_> {
         loop {
             let (started_at, peers, backups) = (Instant::now(), self.poll_members(), self.lock_state().backups.clone());
             let before = self.lock_state().archive_state.clone();
+            if std::mem::take(&mut self.lock_state().is_chain_end_lost) {
+                cursor = None;
+            }
             // After a local schema change, other members keep archiving. This member must not continue from their
             // segments, because its rows match the altered tables.
             let altered = backups
@@ -113,7 +128,11 @@ impl BackupDaemon<'_> {
                 .is_some_and(|newest| before.awaits_backup_after_schema_change(&newest.manifest));
             let result = match backups.filter(|_| should_archive_binlogs(&peers, local_name)) {
                 _ if altered => Ok(before),
-                Some(backups) => binlog_archive::archive_pending_binlogs(self.context, &backups, &mut cursor),
+                Some(backups) => {
+                    binlog_archive::archive_pending_binlogs(self.context, &backups, &mut cursor, |segment| {
+                        self.lock_state().new_segments.push(segment);
+                    })
+                }
                 None => {
                     cursor = None;
                     Ok(BinlogArchiveState::Standby)
@@ -149,7 +168,7 @@ impl BackupDaemon<'_> {
         // is not reported as killed.
         let (before, failures) = (
             self.context.running_task(),
-            [BackupTask::Take, BackupTask::Verify].map(|task| self.context.last_failure(task)),
+            [BackupTask::Take, BackupTask::Verify, BackupTask::Prune].map(|task| self.context.last_failure(task)),
         );
         let running_task = self.context.running_task().or(before);
         let state = self.lock_state();
@@ -157,10 +176,13 @@ impl BackupDaemon<'_> {
         let is_unresolved = |entry: &BackupTaskFailure| {
             !(entry.reason.is_empty() && running_task.is_some()) && entry.is_unresolved(backups)
         };
-        let [take, verify] = failures.map(|failure| failure.filter(is_unresolved));
+        let [take, verify, prune] = failures.map(|failure| failure.filter(is_unresolved));
         let verify =
             verify.or_else(|| BackupTaskFailure::from_corrupt_newest_backup(backups, &self.context.member.instance));
-        let failures = [state.list_failure.clone(), take, verify].into_iter().flatten().collect();
+        let failures = [state.list_failure.clone(), state.authentication_failure.clone(), take, verify, prune]
+            .into_iter()
+            .flatten()
+            .collect();
         if state.list_failure.is_some() {
             backing_off = vec![BackupTask::Take, BackupTask::Verify];
         }
@@ -168,15 +190,20 @@ impl BackupDaemon<'_> {
             !entry.is_corrupt()
                 && state.server_version.as_ref().is_none_or(|now| entry.manifest.matches_server_series(now))
         };
-        let newest_verified = backups.iter().rposition(|entry| entry.verified_restore_secs().is_some());
+        let newest_verified = backups.iter().rposition(StoredBackup::is_fully_verified);
+        let window = state.recovery_window.as_ref();
+        let ends_window = |entry: &StoredBackup| window.is_some_and(|window| window.backup == entry.manifest.name);
         let is_reported = |(index, entry): &(usize, &StoredBackup)| {
-            usable(entry) && (index + MAX_REPORTED_BACKUPS >= backups.len() || newest_verified == Some(*index))
+            let is_recent = index + MAX_REPORTED_BACKUPS >= backups.len();
+            usable(entry) && (is_recent || newest_verified == Some(*index) || ends_window(entry))
         };
         let summarize = |(_, entry): (usize, &StoredBackup)| BackupSummary {
             name: entry.manifest.name.clone(),
             position: entry.manifest.position,
             age_secs: now.millis_since(entry.manifest.finished_at) / 1000,
-            verified: entry.verified_restore_secs().is_some(),
+            is_dated_in_future: is_in_future(entry.manifest.finished_at, now),
+            verified: entry.is_fully_verified(),
+            broken_tables: entry.broken_tables().to_vec(),
             has_chain_position: entry.manifest.chain_position.is_some(),
         };
         // If archiving hangs or lags here, report standby so that another member takes over.
@@ -188,6 +215,13 @@ impl BackupDaemon<'_> {
             tasks_in_backoff: backing_off,
             is_writer: state.is_writer,
             backups: backups.iter().enumerate().filter(is_reported).map(summarize).collect(),
+            recovery_window: window
+                .filter(|_| backups.iter().any(|entry| ends_window(entry) && usable(entry)))
+                .cloned(),
+            is_local_repository: match &config.storage {
+                StorageConfig::Directory(dir) => self.context.member.paths.state_dir.starts_with(&dir.mounted_at),
+                _ => false,
+            },
             failures,
             archive_state: if state.archive_state == BinlogArchiveState::Archiving && late {
                 BinlogArchiveState::Standby

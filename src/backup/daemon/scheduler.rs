@@ -1,6 +1,7 @@
 //! Polls the repository and starts a backup or verification when one is due and assigned to this member. The repository
 //! is the only record of when a task last ran.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
@@ -8,15 +9,20 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::child_command::own_program_command;
-use host::{clock, log};
+use host::{clock, log, sql};
 use protocol::backup::manifest_and_retention::StoredBackup;
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
+use protocol::backup::recovery_window::{BackupCoverage, RecoveryWindow, WindowBreak};
 use protocol::exit_codes::ProgramExit;
 
 use super::BackupDaemon;
+use super::segment_cache::SegmentCache;
 use crate::config::CronSchedule;
 use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
-use crate::rules::task_assignment_and_schedule::{DueTaskInputs, due_tasks};
+use crate::repository::{BackupInventory, ForeignRepository};
+use crate::rules::task_assignment_and_schedule::{DueTask, DueTaskInputs, due_tasks};
+use crate::sandbox::Sandbox;
+use crate::server_settings::query_server_settings;
 use crate::unpack_and_prepare;
 
 /// Number of consecutive polls in which a task must be due before it starts, because peer status is a few seconds old.
@@ -31,6 +37,7 @@ impl BackupDaemon<'_> {
     pub(super) fn run_schedule_loop(&self, config: &Path) {
         let (mut run, mut consecutive_polls, mut version) = (None::<(BackupTask, KillOnDropChild, Instant)>, 0, None);
         let mut due_before = None;
+        let mut segments = SegmentCache::default();
         loop {
             run = run.and_then(|(task, mut child, started_at)| match child.0.try_wait() {
                 Ok(None) => Some((task, child, started_at)),
@@ -55,7 +62,7 @@ impl BackupDaemon<'_> {
             let writer = is_local_member_proxy_writer(&self.context.member);
             self.lock_state().is_writer = writer;
             let task = self
-                .refresh_backup_list()
+                .poll_repository(&mut segments)
                 .filter(|_| idle)
                 .and_then(|backups| self.next_due_task(&backups, version.as_deref()));
             consecutive_polls = if task.is_some() && task == due_before { consecutive_polls + 1 } else { 1 };
@@ -69,8 +76,8 @@ impl BackupDaemon<'_> {
                     }
             }) {
                 log::info("backup.due", &[("task", &format!("{task:?}"))]);
-                match spawn_task(config, task) {
-                    Ok(child) => run = Some((task, child, Instant::now())),
+                match spawn_task(config, task, self.context.sandbox.as_ref()) {
+                    Ok(child) => run = Some((task.task(), child, Instant::now())),
                     Err(e) => log::error("backup.spawn_failed", &[("reason", &format!("{e:#}"))]),
                 }
                 consecutive_polls = 0;
@@ -79,39 +86,122 @@ impl BackupDaemon<'_> {
         }
     }
 
-    fn refresh_backup_list(&self) -> Option<Vec<StoredBackup>> {
-        let listed = self.context.repository.inventory();
-        let mut state = self.lock_state();
-        let failure = listed.as_ref().err().map(|e| BackupTaskFailure {
-            task: BackupTask::List,
-            failed_at: clock::now(),
-            reason: format!("{e:#}"),
+    /// Updates the backups, the recovery window and the recorded failures. Returns the backups, or `None` if the
+    /// repository could not be listed.
+    fn poll_repository(&self, cache: &mut SegmentCache) -> Option<Vec<StoredBackup>> {
+        let failures =
+            [BackupTask::Take, BackupTask::Verify, BackupTask::Prune].map(|task| self.context.last_failure(task));
+        let known_breaks = breaks_of(&self.lock_state().recovery_window).to_vec();
+        let is_listing_due = cache.count_poll();
+        let listed = self.list_repository(cache, is_listing_due).and_then(|(backups, window)| {
+            // Confirm a new break. The cache lacks what other members archive, and a listing can miss a file that is
+            // written while it runs.
+            match breaks_of(&window).iter().all(|found| known_breaks.contains(found)) {
+                true => Ok((backups, window)),
+                false => self.list_repository(cache, true),
+            }
         });
-        if let (Some(failure), None) = (&failure, &state.list_failure) {
-            log::warn("backup.list_failed", &[("reason", &failure.reason)]);
+        let (backups, window) = listed.inspect_err(|e| self.on_list_failure(e)).ok()?;
+        for found in breaks_of(&window).iter().filter(|found| !known_breaks.contains(found)) {
+            log::warn("backup.window_broken", &[("reason", found)]);
         }
-        state.list_failure = failure;
-        Some(state.backups.insert(listed.ok()?.backups).clone())
+        for failure in failures.into_iter().flatten() {
+            if let Err(e) = self.context.update_failure(failure, &backups) {
+                log::warn("backup.status_write_failed", &[("reason", &format!("{e:#}"))]);
+            }
+        }
+        let mut state = self.lock_state();
+        let newest_name = |backups: &[StoredBackup]| backups.last().map(|newest| newest.manifest.name.clone());
+        // A failure to verify one backup must not delay the verification of its replacement.
+        if state.backups.as_deref().and_then(newest_name) != newest_name(&backups) {
+            state.backoff_until.retain(|(task, _)| *task != BackupTask::Verify);
+        }
+        state.list_failure = None;
+        state.recovery_window = window;
+        Some(state.backups.insert(backups).clone())
     }
 
-    fn next_due_task(&self, backups: &[StoredBackup], server_version: Option<&str>) -> Option<BackupTask> {
+    /// Lists the backups, and computes the recovery window from them and the cached or newly listed segments.
+    fn list_repository(
+        &self,
+        cache: &mut SegmentCache,
+        list_segments: bool,
+    ) -> Result<(Vec<StoredBackup>, Option<RecoveryWindow>)> {
+        let repository = &self.context.repository;
+        cache.segments.append(&mut self.lock_state().new_segments);
+        // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
+        let listed = list_segments.then(|| repository.segment_inventory(None)).transpose()?;
+        let BackupInventory { backups, unauthenticated, .. } = repository.inventory_for_writing()?;
+        let chain = backups.last().and_then(|newest| Some(&*newest.manifest.chain_position.as_ref()?.chain));
+        if let Some(listed) = listed {
+            self.on_authentication_result(
+                repository.describe_unauthenticated(&[unauthenticated, listed.unauthenticated].concat()),
+            );
+            if cache.replace(listed.segments, chain) {
+                self.lock_state().is_chain_end_lost = true;
+            }
+        }
+        let window = BackupCoverage::new(&backups, &cache.segments).window;
+        Ok((backups, window))
+    }
+
+    /// Reports the files that fail authentication, or clears the report if there is no `problem`.
+    fn on_authentication_result(&self, problem: Option<String>) {
+        let mut state = self.lock_state();
+        if let (Some(reason), None) = (&problem, &state.authentication_failure) {
+            log::warn("backup.authentication_failed", &[("reason", reason)]);
+        }
+        state.authentication_failure = problem.map(|reason| BackupTaskFailure {
+            task: BackupTask::Authenticate,
+            failed_at: clock::now(),
+            reason,
+            last_success: None,
+        });
+    }
+
+    fn on_list_failure(&self, error: &anyhow::Error) {
+        let reason = format!("{error:#}");
+        let mut state = self.lock_state();
+        if error.is::<ForeignRepository>() {
+            // Without a list of backups, this member does not archive binlogs either.
+            state.backups = None;
+            state.recovery_window = None;
+        }
+        if state.list_failure.is_none() {
+            log::warn("backup.list_failed", &[("reason", &reason)]);
+        }
+        state.list_failure =
+            Some(BackupTaskFailure { task: BackupTask::List, failed_at: clock::now(), reason, last_success: None });
+    }
+
+    fn next_due_task(&self, backups: &[StoredBackup], server_version: Option<&str>) -> Option<DueTask> {
         let (config, now) = (&self.context.config, clock::now());
         let slot = |schedule: &Option<CronSchedule>| schedule.as_ref()?.previous_occurrence(now);
         let (last_backup_slot, last_verify_slot) = (slot(&config.schedule), slot(&config.verify_schedule));
         if last_backup_slot.or(last_verify_slot).is_none() && !config.archive_binlogs {
             return None;
         }
+        let is_window_broken = !breaks_of(&self.lock_state().recovery_window).is_empty();
+        let server_settings = config.archive_binlogs.then(|| self.poll_server_settings()).flatten();
         let schedule_state = DueTaskInputs {
             now,
             last_backup_slot,
             last_verify_slot,
             archive_binlogs: config.archive_binlogs,
+            is_window_broken,
             server_version,
+            server_settings: server_settings.as_ref(),
         };
         let backing_off = self.tasks_in_backoff();
         due_tasks(&schedule_state, backups, &self.poll_members(), &self.context.member.instance)
             .into_iter()
-            .find(|task| !backing_off.contains(task))
+            .find(|task| !backing_off.contains(&task.task()))
+    }
+
+    /// Returns the local server's values of the settings that a manifest records; `None` if it does not respond.
+    fn poll_server_settings(&self) -> Option<BTreeMap<String, String>> {
+        let mariadb = &self.context.member.mariadb;
+        query_server_settings(&mut sql::connect(&mariadb.socket, &mariadb.admin_user).ok()?).ok()
     }
 
     fn on_task_exit(&self, task: BackupTask, started_at: Instant, succeeded: bool) {
@@ -127,10 +217,21 @@ impl BackupDaemon<'_> {
     }
 }
 
+fn breaks_of(window: &Option<RecoveryWindow>) -> &[WindowBreak] {
+    window.as_ref().map_or(&[], |window| &window.breaks)
+}
+
 /// Starts a backup or verification in a child process, so that hung threads and memory are released when it exits.
-fn spawn_task(config: &Path, task: BackupTask) -> Result<KillOnDropChild> {
+fn spawn_task(config: &Path, task: DueTask, sandbox: Option<&Sandbox>) -> Result<KillOnDropChild> {
     let program = std::env::args_os().next().context("could not determine the path of this program")?;
     let mut run = command_killed_with_parent(Path::new(&program), own_program_command);
-    run.arg("--config").arg(config).arg(if task == BackupTask::Take { "take" } else { "verify" });
+    run.arg("--config").arg(config);
+    match task {
+        DueTask::Take(trigger) => run.arg("take-triggered").arg(serde_json::to_string(&trigger)?),
+        DueTask::Verify => run.arg("verify"),
+    };
+    if let Some(sandbox) = sandbox.filter(|_| matches!(task, DueTask::Verify)) {
+        sandbox.pass_to_child(&mut run);
+    }
     KillOnDropChild::spawn(run.env_remove("MALLOC_ARENA_MAX").stdout(Stdio::null()).stderr(Stdio::null()))
 }

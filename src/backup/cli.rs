@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
 use host::backup_args::{BackupCommand, BackupSourceArgs};
 use host::cli::{self, DaemonArgs};
@@ -12,13 +12,18 @@ use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
 use host::startup_setup::{self, PathsToPrepare};
 use host::{log, open_file_limit};
+use protocol::backup::manifest_and_retention::BackupTrigger;
 use protocol::exit_codes::ProgramExit;
 
 use crate::bbr::{self, BbrScript};
-use crate::compress_and_encrypt::EncryptionKeys;
 use crate::config::BackupConfig;
 use crate::context_and_task_lock::BackupContext;
-use crate::{create, daemon, extract, list_and_remove, restore, verify};
+use crate::encryption::EncryptionKeys;
+use crate::repository::RepositoryAccess;
+use crate::sandbox::{self, SandboxRole};
+use crate::sql_dump::{DumpSelection, dump_tables};
+use crate::storage::config::StorageConfig;
+use crate::{create, daemon, extract, list_and_remove, list_transactions, restore, verify};
 
 /// Time allowed for `--stop`.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -46,8 +51,16 @@ impl Args {
         use BackupCommand::{Dump, List, Restore, Transactions, Unpack};
         matches!(
             self.command,
-            Some(BackupSubcommand::Operator(List { .. } | Transactions { .. } | Restore(_) | Dump { .. } | Unpack(_)))
+            Some(BackupSubcommand::Operator(List { .. } | Transactions(_) | Restore(_) | Dump { .. } | Unpack(_)))
         )
+    }
+
+    fn sandbox_role(&self) -> SandboxRole {
+        match self.command {
+            Some(BackupSubcommand::Daemon) => SandboxRole::Daemon,
+            Some(BackupSubcommand::Operator(BackupCommand::Verify { .. })) => SandboxRole::Verifier,
+            _ => SandboxRole::Unused,
+        }
     }
 }
 
@@ -58,6 +71,12 @@ enum BackupSubcommand {
     /// Run scheduled backups and verifications, and archive binlogs (used by monit)
     #[command(hide = true)]
     Daemon,
+    /// Take a backup, and record why (used by the daemon)
+    #[command(hide = true)]
+    TakeTriggered {
+        #[arg(value_parser = |text: &str| serde_json::from_str::<BackupTrigger>(text))]
+        trigger: BackupTrigger,
+    },
     /// Wait for a backup or restore that is running on this VM (used by BOSH)
     #[command(hide = true)]
     PreStop,
@@ -90,6 +109,7 @@ fn load_configs(file: &Path) -> Result<(BackupConfig, MemberConfig), ConfigError
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
+    sandbox::receive_from_daemon()?;
     let DaemonArgs { config: file, detach, stop, check_config, .. } = &arguments.daemon;
     if *check_config {
         config::load::<BackupConfig>(file)?;
@@ -108,15 +128,32 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         startup_setup::drop_privileges(&member.mariadb.user)?;
         return daemon.stop(STOP_TIMEOUT).map(|()| ProgramExit::Done);
     }
+    if *detach && matches!(arguments.command, Some(BackupSubcommand::Daemon)) {
+        // The daemon starts as root and drops root itself, because `exec` would discard its sandbox ID.
+        startup_setup::create_dir_for_user(&member.mariadb.user, &config.log_dir);
+        sandbox::with_file_access_of_user(&member.mariadb.user, || daemon.spawn_detached())?;
+        return Ok(ProgramExit::Done);
+    }
     let context = prepare_context(arguments, config, member)?;
-    if arguments.only_reads_backups() && context.config.s3.is_none() && arguments.source.from_deployment.is_none() {
+    if arguments.source.no_authentication {
+        cli::print_error("warning", "authentication is off, so forged files are not detected");
+    }
+    if arguments.only_reads_backups() {
+        list_and_remove::warn_about_ignored_files(&context)?;
+    }
+    if let Some(BackupSubcommand::Operator(BackupCommand::Verify { .. })) = arguments.command {
+        // Refuse now, and not hours later when the result is recorded.
+        context.repository.inventory_for_writing()?;
+    }
+    let is_directory = matches!(context.config.storage, StorageConfig::Directory(_));
+    if arguments.only_reads_backups() && is_directory && arguments.source.from_deployment.is_none() {
         list_and_remove::warn_about_backups_on_other_members(&context)?;
     }
     match &arguments.command {
         None => create::run_backup_errand(&context),
         Some(BackupSubcommand::Operator(command)) => run_operator_command(&context, command, &arguments.source),
-        Some(BackupSubcommand::Daemon) if *detach => daemon.spawn_detached().map(|()| ProgramExit::Done),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
+        Some(BackupSubcommand::TakeTriggered { trigger }) => create::create_backup_and_prune(&context, *trigger),
         Some(BackupSubcommand::PreStop) => Ok(context.wait_for_backup_or_restore()),
         Some(BackupSubcommand::Bbr { script }) => bbr::run_bbr_script(&context, *script),
     }
@@ -128,51 +165,91 @@ fn run_operator_command(
     source: &BackupSourceArgs,
 ) -> Result<ProgramExit> {
     match command {
-        BackupCommand::Take => create::create_backup_and_prune(context),
+        BackupCommand::Take { .. } => create::create_backup_and_prune(context, BackupTrigger::Operator),
         BackupCommand::List { json } => list_and_remove::list_backups(context, *json),
-        BackupCommand::Transactions { backup, since, json } => {
-            list_and_remove::list_transactions(context, backup.as_deref(), *since, *json)
-        }
+        BackupCommand::Transactions(args) => list_transactions::list_transactions(context, args),
         BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
         BackupCommand::Verify { backup, .. } => verify::verify_backup_locally(context, backup.as_deref()),
-        BackupCommand::Restore(args) => {
-            let identity = source.identity.iter().map(|file| format!("--identity {}", file.display()));
-            let deployment = source.from_deployment.iter().map(|name| format!("--from-deployment {name}"));
-            restore::run_restore(context, args, &identity.chain(deployment).collect::<Vec<_>>())
+        BackupCommand::Restore(args) => restore::run_restore(context, args, &source_options(source)),
+        BackupCommand::Dump { target, database, table, dump_history } => {
+            dump_tables(context, target, &DumpSelection { database, tables: table, with_history: *dump_history })
         }
-        BackupCommand::Dump { target, database, table } => extract::dump_tables(context, target, database, table),
         BackupCommand::Unpack(target) => extract::extract_datadir(context, target),
         BackupCommand::Remove { backup } => list_and_remove::remove_backup(context, backup),
     }
 }
 
+/// Returns the options in `source` as they are written on a command line.
+fn source_options(source: &BackupSourceArgs) -> Vec<String> {
+    let options = [
+        source.identity.as_ref().map(|file| format!("--identity {}", file.display())),
+        source.from_deployment.as_ref().map(|name| format!("--from-deployment {name}")),
+        source.from_cluster.as_ref().map(|name| format!("--from-cluster {name}")),
+        source.authentication_key.as_ref().map(|file| format!("--authentication-key {}", file.display())),
+        source.no_authentication.then(|| "--no-authentication".to_owned()),
+    ];
+    options.into_iter().flatten().collect()
+}
+
+/// Combines the configuration and the command line into the keys and the cluster with which the repository is used.
+fn repository_access(arguments: &Args, config: &BackupConfig, member: &MemberConfig) -> Result<RepositoryAccess> {
+    let source = &arguments.source;
+    // A command that writes could sign what it has read, or delete files because of it.
+    let read_only_options = [
+        ("--from-deployment", source.from_deployment.is_some()),
+        ("--from-cluster", source.from_cluster.is_some()),
+        ("--authentication-key", source.authentication_key.is_some()),
+        ("--no-authentication", source.no_authentication),
+    ];
+    if let Some((option, _)) = read_only_options.iter().find(|(_, is_given)| *is_given) {
+        ensure!(
+            arguments.only_reads_backups(),
+            "{option} works only with list, transactions, restore, dump and unpack"
+        );
+    }
+    let read = |option: &str, file: &Option<PathBuf>| {
+        file.as_ref().map(std::fs::read_to_string).transpose().with_context(|| option.to_owned())
+    };
+    let identity = read("--identity", &source.identity)?;
+    let identity = identity.as_deref().or(config.identity.as_ref().map(Secret::reveal));
+    let given_keys = read("--authentication-key", &source.authentication_key)?.unwrap_or_default();
+    let keys = config.authentication_keys(given_keys.lines().filter(|line| !line.trim().is_empty()))?;
+    // An operator who names a deployment or a BBR artifact has asked for its backups, whatever its cluster is called.
+    let reads_any_cluster = source.from_deployment.is_some()
+        || matches!(arguments.command, Some(BackupSubcommand::Bbr { script: BbrScript::Restore }));
+    Ok(RepositoryAccess {
+        encryption: EncryptionKeys::new(&config.recipients, identity)?,
+        authentication: if source.no_authentication { keys.accepting_any_mac() } else { keys },
+        cluster: source.from_cluster.clone().or_else(|| (!reads_any_cluster).then(|| member.cluster.name.clone())),
+        claims_ownership: matches!(
+            arguments.command,
+            Some(BackupSubcommand::Operator(BackupCommand::Take { claim_repository: true }))
+        ),
+    })
+}
+
 /// Reads the files that need root, creates the job's directories, and drops root privileges.
 fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberConfig) -> Result<BackupContext> {
-    let read = |file: &PathBuf| std::fs::read_to_string(file).map_err(|e| ConfigError::new(format!("--identity: {e}")));
-    let given = arguments.source.identity.as_ref().map(read).transpose()?;
-    let keys =
-        EncryptionKeys::new(&config.recipients, given.as_deref().or(config.identity.as_ref().map(Secret::reveal)));
-    let keys = keys.map_err(|e| ConfigError::new(e.to_string()))?;
+    let access = repository_access(arguments, &config, &member).map_err(|e| ConfigError::new(format!("{e:#}")))?;
+    if let Some(deployment) = &arguments.source.from_deployment {
+        config.deployment.clone_from(deployment);
+    }
     let (user, mut artifact) = (&member.mariadb.user, None);
     let mut work_dir = PathBuf::from("/");
-    match (&arguments.command, &arguments.source.from_deployment) {
-        (_, deployment) if arguments.only_reads_backups() => {
-            config.deployment = deployment.clone().unwrap_or(config.deployment);
-        }
-        (_, Some(_)) => {
-            return Err(ConfigError::new("--from-deployment: the backups of another deployment are read-only").into());
-        }
-        (Some(BackupSubcommand::Bbr { script: BbrScript::Backup | BbrScript::Restore }), _) => {
+    match &arguments.command {
+        Some(BackupSubcommand::Bbr { script: BbrScript::Backup | BbrScript::Restore }) => {
             let folder = std::env::var_os("BBR_ARTIFACT_DIRECTORY");
             work_dir = folder.ok_or_else(|| ConfigError::new("BBR_ARTIFACT_DIRECTORY is not set"))?.into();
             startup_setup::create_dir_for_user(user, &work_dir);
             // Use a relative path, because only root may traverse the parent directories.
             artifact = Some(Path::new("."));
         }
-        (None | Some(BackupSubcommand::Operator(BackupCommand::Take) | BackupSubcommand::Daemon), _)
-            if config.s3.is_none() && startup_setup::ensure_disk_mounted(&config.mounted_at).is_ok() =>
-        {
-            startup_setup::create_dir_for_user(user, &config.directory.join(&config.deployment));
+        None | Some(BackupSubcommand::Operator(BackupCommand::Take { .. }) | BackupSubcommand::Daemon) => {
+            if let StorageConfig::Directory(directory) = &config.storage
+                && startup_setup::ensure_disk_mounted(&directory.mounted_at).is_ok()
+            {
+                startup_setup::create_dir_for_user(user, &directory.path.join(&config.deployment));
+            }
         }
         _ => {}
     }
@@ -185,9 +262,11 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
         .with_context(|| format!("could not change to directory {}", work_dir.display()))?;
     Daemon::reset_priority_and_session();
     open_file_limit::raise_limit(member.max_open_files)?;
-    startup_setup::prepare_and_drop_privileges(
-        user,
-        &[backup_paths, startup_setup::member_paths_to_prepare(&member, &[&config.member])?],
-    )?;
-    BackupContext::new(config, member, keys, artifact)
+    let paths = [backup_paths, startup_setup::member_paths_to_prepare(&member, &[&config.member])?];
+    let mut sandbox = None;
+    startup_setup::prepare_and_switch_user(user, &paths, || {
+        sandbox = sandbox::drop_root(&member, arguments.sandbox_role(), config.stall_timeout)?;
+        Ok(())
+    })?;
+    Ok(BackupContext { sandbox, ..BackupContext::new(config, member, access, artifact)? })
 }

@@ -3,7 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, ExitStatus};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,18 +13,21 @@ use host::child_command::external_command;
 use host::config::MemberConfig;
 use host::daemon::Daemon;
 use host::files::{remove_durably, write_atomically};
+use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::{clock, sql};
 use mysql::Conn;
+use protocol::backup::manifest_and_retention::StoredBackup;
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure, FinishedBackupTask};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
-use crate::compress_and_encrypt::EncryptionKeys;
 use crate::config::BackupConfig;
-use crate::io_guards_and_hashing::command_killed_with_parent;
+use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
 use crate::output::print_wrapped;
-use crate::repository::BackupRepository;
-use crate::storage::{DirectoryStorage, ObjectStorage, S3Storage};
+use crate::repository::{BackupRepository, RepositoryAccess};
+use crate::sandbox::Sandbox;
+use crate::storage::config::StorageConfig;
+use crate::storage::{Bucket, CloudStorage, DirectoryStorage, ObjectStorage};
 
 const FINISHED_TASK_FILE: &str = "finished.json";
 
@@ -34,6 +37,8 @@ pub struct BackupContext {
     pub(crate) config: BackupConfig,
     pub(crate) member: MemberConfig,
     pub(crate) repository: BackupRepository,
+    /// Present in the daemon and in `verify`. If present, all MariaDB tools run in it.
+    pub(crate) sandbox: Option<Sandbox>,
 }
 
 impl BackupContext {
@@ -41,21 +46,29 @@ impl BackupContext {
     pub fn new(
         config: BackupConfig,
         member: MemberConfig,
-        keys: EncryptionKeys,
+        access: RepositoryAccess,
         artifact: Option<&Path>,
     ) -> Result<BackupContext> {
         let (timeout, member_dir) = (config.store_timeout, member.paths.state_dir.clone());
-        let storage: Arc<dyn ObjectStorage> = match (artifact, &config.s3) {
+        let in_cloud = |bucket| CloudStorage::new(bucket, &config.deployment, timeout).map(Arc::new);
+        let storage: Arc<dyn ObjectStorage> = match (artifact, &config.storage) {
             (Some(root), _) => {
                 Arc::new(DirectoryStorage { root: root.to_owned(), mount_point: None, member_dir, timeout })
             }
-            (None, Some(s3)) => Arc::new(S3Storage::new(s3, &config.deployment, timeout)?),
-            (None, None) => {
-                let (root, mount_point) = (config.directory.join(&config.deployment), Some(config.mounted_at.clone()));
+            (None, StorageConfig::S3(s3)) => in_cloud(Bucket::s3(s3, timeout)?)?,
+            (None, StorageConfig::Azure(azure)) => in_cloud(Bucket::azure(azure, timeout)?)?,
+            (None, StorageConfig::Gcs(gcs)) => in_cloud(Bucket::gcs(gcs, timeout)?)?,
+            (None, StorageConfig::Directory(directory)) => {
+                let (root, mount_point) = (directory.path.join(&config.deployment), Some(directory.mounted_at.clone()));
                 Arc::new(DirectoryStorage { root, mount_point, member_dir, timeout })
             }
         };
-        Ok(BackupContext { config, member, repository: BackupRepository::new(storage, keys) })
+        Ok(BackupContext { config, member, repository: BackupRepository::new(storage, access), sandbox: None })
+    }
+
+    /// Returns a directory on the member's persistent disk, in which binlogs are spooled for a replay.
+    pub(crate) fn spool_dir(&self) -> &Path {
+        &self.member.paths.state_dir
     }
 
     /// Returns whether the local member is the last one in the cluster configuration.
@@ -78,7 +91,33 @@ impl BackupContext {
     /// Builds a command for a tool that is installed next to `mariadbd`. The tool is killed if the calling thread
     /// exits.
     pub(crate) fn mariadb_tool_command(&self, name: &str) -> Command {
-        command_killed_with_parent(&self.member.mariadb.program.with_file_name(name), external_command)
+        self.tool_command(&self.member.mariadb.program.with_file_name(name))
+    }
+
+    /// Builds a command for `program`, which runs in the sandbox if there is one and is killed if the calling thread
+    /// exits.
+    pub(crate) fn tool_command(&self, program: &Path) -> Command {
+        match &self.sandbox {
+            Some(sandbox) => sandbox.command(program),
+            None => command_killed_with_parent(program, external_command),
+        }
+    }
+
+    /// Runs `work` with the file permissions of the user that runs the tools. Needed for any access to the staging
+    /// directory, the scratch server's socket, or a tool's entries in `/proc`.
+    pub(crate) fn with_tool_file_access<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+        match &self.sandbox {
+            Some(sandbox) => sandbox.with_file_access(work),
+            None => work(),
+        }
+    }
+
+    /// Waits for a tool to exit. Kills it and fails if its I/O stalls.
+    pub(crate) fn wait_for_tool(&self, tool: &mut KillOnDropChild, description: &str) -> Result<ExitStatus> {
+        let stall_timeout = self.config.stall_timeout;
+        self.with_tool_file_access(|| {
+            wait_with_stall_timeout(&mut tool.0, description, stall_timeout, &CancellableJobProgress::default())
+        })
     }
 
     /// Creates or truncates the log file for a MariaDB tool. The file is in the job's log directory, because the backup
@@ -122,7 +161,7 @@ impl BackupContext {
                 self.record_failure(task, String::new())?;
             }
             let result = match work() {
-                Ok(()) => remove_durably(&self.failure_file(task)).map(|()| ProgramExit::Done),
+                Ok(()) => self.clear_failure(task).map(|()| ProgramExit::Done),
                 Err(e) => self.record_failure(task, format!("{e:#}")).and(Err(e)),
             };
             // Written last, so that the daemon never reports it without the task's result.
@@ -139,8 +178,28 @@ impl BackupContext {
     /// Persists a failure of `task`. Callers record one with an empty `reason` before they start, because a killed
     /// process cannot record anything.
     pub(crate) fn record_failure(&self, task: BackupTask, reason: String) -> Result<()> {
-        let failure = BackupTaskFailure { task, failed_at: clock::now(), reason };
+        let failure = BackupTaskFailure { task, failed_at: clock::now(), reason, last_success: None };
         write_atomically(&self.failure_file(task), &serde_json::to_vec(&failure)?, 0o640)
+    }
+
+    /// Compares a recorded failure with `backups`, which must have been listed after the failure was read. The first
+    /// call notes the task's last success, and a later call deletes the record once any member has had another.
+    pub(crate) fn update_failure(&self, failure: BackupTaskFailure, backups: &[StoredBackup]) -> Result<()> {
+        let file = self.failure_file(failure.task);
+        if self.running_task().is_some() || self.last_failure(failure.task).as_ref() != Some(&failure) {
+            Ok(())
+        } else if failure.last_success.is_none() {
+            let failure = BackupTaskFailure { last_success: Some(failure.task.last_success(backups)), ..failure };
+            write_atomically(&file, &serde_json::to_vec(&failure)?, 0o640)
+        } else if failure.is_unresolved(backups) {
+            Ok(())
+        } else {
+            remove_durably(&file)
+        }
+    }
+
+    pub(crate) fn clear_failure(&self, task: BackupTask) -> Result<()> {
+        remove_durably(&self.failure_file(task))
     }
 
     fn failure_file(&self, task: BackupTask) -> PathBuf {

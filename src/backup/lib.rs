@@ -4,34 +4,51 @@
 //! | Area | Modules |
 //! |---|---|
 //! | Entry points | [`cli`], [`daemon`] (monit), `errand`, [`bbr`] (BOSH Backup and Restore) |
-//! | Commands | [`create`], [`list_and_remove`], [`verify`], [`extract`], [`restore`] |
-//! | Storage | [`repository`], [`compress_and_encrypt`], `storage` |
+//! | Commands | [`create`], [`list_and_remove`], [`verify`] and `verify_replay`, [`sql_dump`], [`extract`], [`restore`] |
+//! | Storage | [`repository`], [`authentication`], `authenticated_frames`, [`encryption`], `storage` |
 //! | Binlog archiving | `binlog_archive`, `local_binlog`, `binlog_reader` |
-//! | Rebuilding a data directory | [`restore_point`], `unpack_and_prepare`, `binlog_replay`, `scratch_server` |
-//! | Support | [`config`], [`context_and_task_lock`], [`output`], `table_checksums`, `io_guards_and_hashing` |
+//! | Reading the archive | [`list_transactions`], [`archived_transaction`], [`row_changes`] |
+//! | Rebuilding a data directory | [`restore_point`], `unpack_and_prepare`, `scratch_server`, `sandbox` |
+//! | Binlog replay | `segment_fetcher`, `relay_log`, `binlog_replay`, `server_settings` |
+//! | Support | [`config`], [`context_and_task_lock`], [`output`], `table_checks`, `table_checksums`, `io_guards_and_hashing` |
+//! | Explaining waits and failures | `server_wait`, `tool_errors` |
 
+mod authenticated_frames;
+pub mod authentication;
+pub mod archived_transaction;
 pub mod bbr;
 mod binlog_archive;
 mod binlog_reader;
 mod binlog_replay;
 pub mod cli;
-pub mod compress_and_encrypt;
 pub mod config;
 pub mod context_and_task_lock;
 pub mod create;
 pub mod daemon;
+pub mod encryption;
 mod errand;
 pub mod extract;
 mod io_guards_and_hashing;
 pub mod list_and_remove;
+pub mod list_transactions;
 mod local_binlog;
 pub mod output;
+mod relay_log;
 pub mod repository;
 pub mod restore;
 pub mod restore_point;
+pub mod row_changes;
 pub mod rules;
+mod sandbox;
 mod scratch_server;
+mod segment_fetcher;
+mod server_settings;
+mod server_wait;
+pub mod sql_dump;
 mod storage;
+mod table_checks;
 mod table_checksums;
+mod tool_errors;
 mod unpack_and_prepare;
 pub mod verify;
+mod verify_replay;

@@ -1,5 +1,5 @@
 //! The scratch server: a temporary `mariadbd` that runs on an unpacked backup. It accepts connections only through a
-//! socket in the job's run directory, and runs no scheduled events.
+//! socket in the job's run directory or in the sandbox, and runs no scheduled events.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,21 +8,19 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use galera::grastate::{self, Grastate};
 use galera::position::Position;
-use host::child_command::external_command;
 use host::datadir_and_galera_files::DataDir;
 use host::files::{remove_durably, write_atomically};
 use host::log;
-use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::{ProcessHandle, kill_clients_of_socket};
 use host::random::random_uuid;
+use host::seed_and_heartbeat::commit_marker_transaction;
 use host::sql::{self, LossyUtf8Column};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
 use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::{
-    KillOnDropChild, command_killed_with_parent, ensure_disk_reserve, run_with_stall_timeout,
-};
+use crate::io_guards_and_hashing::{KillOnDropChild, run_with_stall_timeout};
+use crate::tool_errors::server_startup_error;
 use crate::unpack_and_prepare::PreparedDatadir;
 
 /// A temporary `mariadbd` that runs on an unpacked backup. The process is killed on drop.
@@ -33,18 +31,26 @@ pub(crate) struct ScratchServer<'a> {
     socket: PathBuf,
 }
 
-fn scratch_socket_path(context: &BackupContext) -> PathBuf {
-    context.config.run_dir.join("scratch.sock")
-}
+const SOCKET_FILE: &str = "scratch.sock";
 
-/// Kills a temporary `mariadbd` left by an earlier task. The caller must hold the task lock.
+/// Kills a temporary `mariadbd` that an earlier task left outside the sandbox. The caller must hold the task lock.
 ///
 /// A server survives if its task is killed before the parent-death signal is set. The next task would otherwise connect
 /// to that server, and verify or dump the wrong data.
 pub(crate) fn kill_orphaned_scratch_server(context: &BackupContext) {
-    if kill_clients_of_socket(&context.member.mariadb.program, &scratch_socket_path(context)) {
+    if kill_clients_of_socket(&context.member.mariadb.program, &context.config.run_dir.join(SOCKET_FILE)) {
         log::warn("scratch.orphaned", &[]);
     }
+}
+
+/// Returns the scratch server's buffer pool size, given the content of `/proc/meminfo`. The size is only a quarter of
+/// the available memory, because the member's server runs on the same VM and may still grow.
+fn buffer_pool_mib(meminfo: &str) -> u64 {
+    const MIN_MIB: u64 = 128;
+    const MAX_MIB: u64 = 2048;
+    let available = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:")?.split_whitespace().next());
+    let available_kib: u64 = available.and_then(|kib| kib.parse().ok()).unwrap_or_default();
+    (available_kib / 1024 / 4).clamp(MIN_MIB, MAX_MIB)
 }
 
 impl<'a> ScratchServer<'a> {
@@ -59,7 +65,11 @@ impl<'a> ScratchServer<'a> {
         datadir: &'a PreparedDatadir,
         options: &[&str],
     ) -> Result<ScratchServer<'a>> {
-        let (program, socket) = (&context.member.mariadb.program, scratch_socket_path(context));
+        let program = &context.member.mariadb.program;
+        let (socket, tmp_dir) = match &context.sandbox {
+            Some(sandbox) => (sandbox.dir.join(SOCKET_FILE), sandbox.tmp_dir()),
+            None => (context.config.run_dir.join(SOCKET_FILE), context.config.tmp_dir.clone()),
+        };
         let package = program.ancestors().nth(2).context("cannot determine the package directory of mariadbd")?;
         let (log, log_path) = context.create_tool_log("scratch-server")?;
         let paths: [(&str, &Path); 8] = [
@@ -67,22 +77,26 @@ impl<'a> ScratchServer<'a> {
             ("plugin-dir", &package.join("lib/plugin")),
             ("lc-messages-dir", &package.join("share")),
             ("datadir", &datadir.path),
-            ("tmpdir", &context.config.tmp_dir),
-            ("secure-file-priv", &context.config.tmp_dir),
+            ("tmpdir", &tmp_dir),
+            ("secure-file-priv", &tmp_dir),
             ("socket", &socket),
             ("pid-file", &socket.with_extension("pid")),
         ];
+        let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
         let process = KillOnDropChild::spawn(
-            command_killed_with_parent(program, external_command)
+            context
+                .tool_command(program)
                 .arg("--no-defaults")
                 .args(paths.map(|(name, path)| format!("--{name}={}", path.display())))
                 .args(["--skip-networking", "--skip-slave-start", "--skip-symbolic-links", "--max-allowed-packet=1G"])
                 // Durability is not needed: after a crash the backup is unpacked again.
-                .args(["--innodb-flush-log-at-trx-commit=0", "--innodb-buffer-pool-load-at-startup=OFF"])
+                .args(["--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF"])
+                .arg(format!("--innodb-buffer-pool-size={}M", buffer_pool_mib(&meminfo)))
+                .arg("--innodb-buffer-pool-load-at-startup=OFF")
                 // Do not reject table definitions that the cluster has already accepted.
                 .arg("--innodb-strict-mode=OFF")
-                .args(&context.config.server_options)
                 .args(&datadir.server_options)
+                .args(&context.config.server_options)
                 .args(options)
                 .current_dir(&datadir.path)
                 .stdout(log.try_clone().context("could not duplicate the log file handle")?)
@@ -90,14 +104,12 @@ impl<'a> ScratchServer<'a> {
         )?;
         let (pid, user) = (i32::try_from(process.0.id())?, context.member.mariadb.admin_user.clone());
         let mut scratch = ScratchServer { context, datadir, process, socket: socket.clone() };
-        scratch.run_with_stall_and_disk_watchdog("startup of the temporary server", move || {
+        scratch.run_with_socket_access("startup of the temporary server", move || {
             while let Err(e) = sql::connect(&socket, &user) {
                 if ProcessHandle::from_pid(pid).is_none() || matches!(e, mysql::Error::MySqlError(_)) {
-                    bail!(
-                        "cannot start a server on the restored data ({}); see {}",
-                        sql::to_readable_error(e),
-                        log_path.display()
-                    );
+                    let cause =
+                        server_startup_error(&log_path).unwrap_or_else(|| sql::to_readable_error(e).to_string());
+                    bail!("cannot start a server on the restored data: {cause}; see {}", log_path.display());
                 }
                 std::thread::sleep(Duration::from_millis(100));
             }
@@ -114,14 +126,25 @@ impl<'a> ScratchServer<'a> {
     ) -> Result<T> {
         let mut disk_check = Ok(());
         let progress = || {
-            if let full @ Err(_) = ensure_disk_reserve(&self.datadir.path) {
+            if let full @ Err(_) = self.datadir.ensure_disk_reserve() {
                 disk_check = full;
                 let _ = self.process.0.kill();
             }
-            self.process.io_progress()
+            self.context.with_tool_file_access(|| Ok(self.process.io_progress())).unwrap_or_default()
         };
         let done = run_with_stall_timeout(description, self.context.config.stall_timeout, progress, work);
         disk_check.and(done)
+    }
+
+    /// Like [`Self::run_with_stall_and_disk_watchdog`], for work that connects to the socket. A compromised server
+    /// could replace its socket with a symlink to the member's, so the path is resolved with the server's permissions.
+    fn run_with_socket_access<T: Send + 'static>(
+        &mut self,
+        description: &str,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let context = self.context.clone();
+        self.run_with_stall_and_disk_watchdog(description, move || context.with_tool_file_access(work))
     }
 
     /// Runs `query` on a new connection to the scratch server, under [`Self::run_with_stall_and_disk_watchdog`].
@@ -129,8 +152,11 @@ impl<'a> ScratchServer<'a> {
         &mut self,
         query: impl FnOnce(&mut Conn) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let connected = sql::connect_for_long_statements(&self.socket, &self.context.member.mariadb.admin_user);
-        let mut connection = connected.map_err(sql::to_readable_error)?;
+        let (socket, user) = (self.socket.clone(), self.context.member.mariadb.admin_user.clone());
+        // The connection has no handler for `LOAD DATA LOCAL`, so the server cannot request a file from this process.
+        let mut connection = self.run_with_socket_access("the temporary server", move || {
+            sql::connect_for_long_statements(&socket, &user).map_err(sql::to_readable_error)
+        })?;
         self.run_with_stall_and_disk_watchdog("the temporary server", move || query(&mut connection))
     }
 
@@ -146,13 +172,7 @@ impl<'a> ScratchServer<'a> {
     pub fn stop(mut self) -> Result<()> {
         // The server may close the connection before it responds.
         let _ = self.with_connection(|server| Ok(server.query_drop("SHUTDOWN")?));
-        let stall_timeout = self.context.config.stall_timeout;
-        let status = wait_with_stall_timeout(
-            &mut self.process.0,
-            "the temporary server",
-            stall_timeout,
-            &CancellableJobProgress::default(),
-        )?;
+        let status = self.context.wait_for_tool(&mut self.process, "the temporary server")?;
         ensure!(status.success(), "the temporary server ended with {status}");
         Ok(())
     }
@@ -163,15 +183,18 @@ impl<'a> ScratchServer<'a> {
 /// member.
 ///
 /// Only Galera can write the UUID into InnoDB, so this briefly bootstraps a single-node cluster with a random name.
+/// The same applies to the GTID counter, which is raised to `highest_gtid_sequence`.
 pub(crate) fn assign_new_state_uuid(
     context: &BackupContext,
     data: &PreparedDatadir,
+    highest_gtid_sequence: Option<u64>,
 ) -> Result<(Position, Vec<String>)> {
     let options = [
         &format!("--wsrep-provider={}", context.config.provider.display()),
         &format!("--wsrep-cluster-name={:.23}", random_uuid()?.to_string()),
         "--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:0;gcache.size=1M",
         "--wsrep-on=ON",
+        "--wsrep-gtid-mode=ON",
         "--wsrep-new-cluster",
         "--wsrep-cluster-address=gcomm://",
         "--wsrep-node-address=127.0.0.1",
@@ -179,12 +202,15 @@ pub(crate) fn assign_new_state_uuid(
         "--binlog-format=ROW",
     ];
     let mut server = ScratchServer::start_with_options(context, data, &options)?;
-    let disabled_events: Vec<String> = server.with_connection(|server| {
+    let disabled_events: Vec<String> = server.with_connection(move |server| {
         while sql::query_name_value_pairs(server, "SHOW STATUS LIKE 'wsrep_ready'")?
             .iter()
             .all(|(_, ready)| ready != "ON")
         {
             std::thread::sleep(Duration::from_millis(100));
+        }
+        if let Some(sequence) = highest_gtid_sequence {
+            raise_gtid_counter(server, sequence).context("could not raise the GTID counter")?;
         }
         // An event runs only on the member that created it. Other members and binlog replay mark it SLAVESIDE_DISABLED.
         Ok(server.query_map(
@@ -205,4 +231,28 @@ pub(crate) fn assign_new_state_uuid(
     let state = Grastate { safe_to_bootstrap: false, ..state };
     write_atomically(&data.path.join(grastate::FILE_NAME), state.render().as_bytes(), 0o640)?;
     Ok((position, disabled_events))
+}
+
+/// Raises Galera's GTID counter to `sequence`, unless it is at least that high. Binlog replay runs without Galera, so
+/// the counter is still that of the backup. A commit stores it in InnoDB, from where an SST passes it to other members.
+fn raise_gtid_counter(server: &mut Conn, sequence: u64) -> mysql::Result<()> {
+    /// MariaDB's error for a value that is not above the counter.
+    const ER_WRONG_VALUE_FOR_VAR: u16 = 1231;
+    match server.query_drop(format!("SET SESSION wsrep_gtid_seq_no = {sequence}")) {
+        Ok(()) => commit_marker_transaction(server),
+        Err(mysql::Error::MySqlError(error)) if error.code == ER_WRONG_VALUE_FOR_VAR => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn buffer_pool_is_a_bounded_share_of_available_memory() {
+        let meminfo = |mib: u64| format!("MemTotal: 99999999 kB\nMemAvailable:   {} kB\n", mib * 1024);
+        assert_eq!([100, 4000, 64_000].map(|mib| buffer_pool_mib(&meminfo(mib))), [128, 1000, 2048]);
+        assert_eq!(buffer_pool_mib(""), 128);
+    }
 }

@@ -12,16 +12,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::{Context, Result, bail, ensure};
 use galera::mariabackup_log::{MariabackupSummary, parse_summary};
 use host::datadir_and_galera_files::RESTORE_DIR_SUFFIX;
-use host::mariadbd::{self, CancellableJobProgress, wait_with_stall_timeout};
+use host::mariadbd;
 use host::observe::free_disk_bytes;
-use host::progress_meter::{ProgressMeter, describe_transfer};
+use host::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::backup::manifest_and_retention::BackupManifest;
 use protocol::backup::restore_rules::disk_bytes_for_restore;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
+use crate::sandbox::Sandbox;
 use crate::scratch_server;
+use crate::server_settings::to_server_options;
+use crate::tool_errors::{ensure_tool_succeeded, mariabackup_failure_cause};
 
 /// File in which `mariadb-backup` records the options of the source server.
 const BACKUP_CNF_FILE: &str = "backup-my.cnf";
@@ -36,16 +39,47 @@ const LEFTOVER_FILE_PREFIXES: [&str; 5] =
 /// Extension that a staging directory is given while it is being deleted.
 const REMOVING_EXTENSION: &str = "removing";
 
-/// A backup unpacked into a staging directory next to the member's data directory. Deleted on drop unless it was moved.
+/// A backup unpacked into a staging directory, which is in the sandbox if there is one, and otherwise next to the
+/// member's data directory. Deleted on drop unless it was moved.
+///
+/// Its files must be accessed through [`BackupContext::with_tool_file_access`].
 pub(crate) struct PreparedDatadir {
     pub path: PathBuf,
     /// Command-line options that `mariadbd` needs to run on this data.
     pub server_options: Vec<String>,
+    sandbox: Option<Sandbox>,
+}
+
+impl PreparedDatadir {
+    /// Creates an empty staging directory.
+    fn create(context: &BackupContext) -> Result<PreparedDatadir> {
+        let sandbox = context.sandbox.clone();
+        let path = sandbox.as_ref().map_or_else(|| staging_dir(context), |sandbox| sandbox.dir.join("data"));
+        let data = PreparedDatadir { path, server_options: Vec::new(), sandbox };
+        let create_dir = |dir: &Path| {
+            fs::DirBuilder::new().mode(0o750).create(dir).with_context(|| format!("could not create {}", dir.display()))
+        };
+        context.with_tool_file_access(|| {
+            create_dir(&data.path)?;
+            data.sandbox.as_ref().map_or(Ok(()), |sandbox| create_dir(&sandbox.tmp_dir()))
+        })?;
+        Ok(data)
+    }
+
+    /// Fails if the disk that holds the staging directory is nearly full.
+    pub fn ensure_disk_reserve(&self) -> Result<()> {
+        // The tools can replace the staging directory, but not its parent.
+        ensure_disk_reserve(self.path.parent().context("the staging directory has no parent directory")?)
+    }
 }
 
 impl Drop for PreparedDatadir {
     fn drop(&mut self) {
-        let _ = remove_dir_atomically(&self.path);
+        // If this fails, the daemon and the next task try again.
+        match &self.sandbox {
+            Some(sandbox) => drop(sandbox.clear()),
+            None => drop(remove_dir_atomically(&self.path)),
+        }
     }
 }
 
@@ -55,13 +89,16 @@ fn staging_dir(context: &BackupContext) -> PathBuf {
 
 /// Returns whether a staging directory exists, including a partly deleted one.
 pub(crate) fn has_leftover_staging_dir(context: &BackupContext) -> bool {
-    staging_dir(context).exists() || staging_dir(context).with_extension(REMOVING_EXTENSION).exists()
+    staging_dir(context).exists()
+        || staging_dir(context).with_extension(REMOVING_EXTENSION).exists()
+        || context.sandbox.as_ref().is_some_and(Sandbox::has_files)
 }
 
 /// Removes the scratch server and staging directory left by a killed task. The caller must hold the task lock.
 pub(crate) fn remove_scratch_server_and_staging_dir(context: &BackupContext) -> Result<()> {
     scratch_server::kill_orphaned_scratch_server(context);
-    remove_dir_atomically(&staging_dir(context)).context("could not remove the staging directory of an earlier run")
+    remove_dir_atomically(&staging_dir(context)).context("could not remove the staging directory of an earlier run")?;
+    context.sandbox.as_ref().map_or(Ok(()), Sandbox::clear)
 }
 
 /// Renames a directory and then deletes it, so that a supervisor that moves it concurrently gets all of it or nothing.
@@ -82,22 +119,25 @@ pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) 
         disk_bytes_for_restore(backup.data_bytes),
     );
     ensure!(free > needed, "this member's disk has {} MiB free, but the data needs {} MiB", free >> 20, needed >> 20);
-    let mut data = PreparedDatadir { path: staging_dir(context), server_options: Vec::new() };
-    fs::DirBuilder::new()
-        .mode(0o750)
-        .create(&data.path)
-        .with_context(|| format!("could not create {}", data.path.display()))?;
-    extract_mbstream(context, backup, &data.path)?;
-    let options = fs::read_to_string(data.path.join(BACKUP_CNF_FILE))
-        .with_context(|| format!("could not read {BACKUP_CNF_FILE}"))?;
-    let needed = |line: &&str| ALLOWED_OPTION_PREFIXES.iter().any(|name| line.starts_with(name)) && !line.contains('/');
-    let options: Vec<&str> = options.lines().filter(needed).collect();
-    // mariadb-backup reads this file regardless of its arguments, so the file itself must be filtered.
-    fs::write(data.path.join(BACKUP_CNF_FILE), format!("[mysqld]\n{}\n", options.join("\n")))?;
+    let mut data = PreparedDatadir::create(context)?;
+    extract_mbstream(context, backup, &data)?;
+    let options = context.with_tool_file_access(|| filter_backup_cnf(&data.path.join(BACKUP_CNF_FILE)));
+    let options = options.with_context(|| format!("could not rewrite {BACKUP_CNF_FILE}"))?;
     data.server_options.extend(options.iter().map(|line| format!("--{line}")));
-    data.server_options.push(format!("--lower-case-table-names={}", backup.lower_case_table_names));
+    data.server_options.extend(to_server_options(&backup.server_settings));
     run_mariabackup_prepare(context, backup, &data.path)?;
     Ok(data)
+}
+
+/// Removes all but the allowed options from `backup-my.cnf`, because `mariadb-backup` reads that file regardless of its
+/// arguments. Returns the remaining options.
+fn filter_backup_cnf(path: &Path) -> Result<Vec<String>> {
+    // Reading a FIFO or a device would never end.
+    ensure!(fs::symlink_metadata(path)?.is_file(), "it is not a regular file");
+    let needed = |line: &&str| ALLOWED_OPTION_PREFIXES.iter().any(|name| line.starts_with(name)) && !line.contains('/');
+    let options: Vec<String> = fs::read_to_string(path)?.lines().filter(needed).map(str::to_owned).collect();
+    fs::write(path, format!("[mysqld]\n{}\n", options.join("\n")))?;
+    Ok(options)
 }
 
 /// Fails unless the installed MariaDB version belongs to the same release series as the backup.
@@ -118,32 +158,46 @@ pub(crate) fn installed_server_version(context: &BackupContext) -> Result<String
     Ok(version.context("mariadbd reported no version")?.to_owned())
 }
 
-fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destination: &Path) -> Result<()> {
+/// Error context for a failed write to the input of `mbstream`.
+#[derive(Debug)]
+struct MbstreamExited;
+
+impl std::fmt::Display for MbstreamExited {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("mbstream exited before the end of the backup")
+    }
+}
+
+fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, data: &PreparedDatadir) -> Result<()> {
     let stall_timeout = context.config.stall_timeout;
+    let (log, log_path) = context.create_tool_log("mbstream")?;
     let mut unpacker = KillOnDropChild::spawn(
-        context.mariadb_tool_command("mbstream").args(["-x", "-C"]).arg(destination).stdin(Stdio::piped()),
+        context.mariadb_tool_command("mbstream").args(["-x", "-C"]).arg(&data.path).stdin(Stdio::piped()).stderr(log),
     )?;
     let mut stream = unpacker.0.stdin.take().context("could not open the input of mbstream")?;
     enlarge_pipe_buffer(&stream);
-    let (bytes_read, total) = (Arc::new(AtomicU64::new(0)), backup.data_bytes);
-    let unpacked = Arc::clone(&bytes_read);
-    let _meter = ProgressMeter::start(move || describe_transfer("Unpacking", unpacked.load(Ordering::Relaxed), total));
-    context.repository.read_object(&data_object_key_from_manifest(backup), Some(&backup.sha256), move |reader| {
+    let bytes_read = Arc::new(AtomicU64::new(0));
+    let _meter = ProgressMeter::with_estimate("Unpacking", WorkUnit::Bytes, &bytes_read, backup.data_bytes);
+    let key = data_object_key_from_manifest(backup);
+    let copied = context.repository.read_object(&key, Some(&backup.sha256), move |reader| {
         loop {
             let mut chunk = Vec::with_capacity(CHUNK_BYTES);
             if reader.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? == 0 {
                 return Ok(());
             }
-            ensure_disk_reserve(destination)?;
+            data.ensure_disk_reserve()?;
             bytes_read.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("could not write to mbstream");
+            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context(MbstreamExited);
             stream = run_with_stall_timeout("mbstream", stall_timeout, || 0, write_chunk)?;
         }
-    })?;
-    let status =
-        wait_with_stall_timeout(&mut unpacker.0, "mbstream", stall_timeout, &CancellableJobProgress::default())?;
-    ensure!(status.success(), "mbstream ended with {status}");
-    Ok(())
+    });
+    // If mbstream has exited, its log has the cause. Any other error is itself the reason why mbstream fails.
+    if copied.as_ref().is_err_and(|e| !e.is::<MbstreamExited>()) {
+        return copied;
+    }
+    let status = context.wait_for_tool(&mut unpacker, "mbstream")?;
+    ensure_tool_succeeded("mbstream", status, &log_path)?;
+    copied
 }
 
 fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, data: &Path) -> Result<()> {
@@ -166,6 +220,10 @@ fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, dat
             backup.position
         )));
     }
+    context.with_tool_file_access(|| remove_mariabackup_files(data))
+}
+
+fn remove_mariabackup_files(data: &Path) -> Result<()> {
     for entry in fs::read_dir(data).with_context(|| format!("could not read {}", data.display()))? {
         let entry = entry?;
         if entry.file_type()?.is_file()
@@ -183,13 +241,11 @@ pub(crate) fn wait_for_mariabackup(
     child: &mut KillOnDropChild,
     log_path: &Path,
 ) -> Result<MariabackupSummary> {
-    let stall_timeout = context.config.stall_timeout;
-    let status =
-        wait_with_stall_timeout(&mut child.0, "mariadb-backup", stall_timeout, &CancellableJobProgress::default())?;
+    let status = context.wait_for_tool(child, "mariadb-backup")?;
     let tool_log = parse_summary(&String::from_utf8_lossy(
         &fs::read(log_path).with_context(|| format!("could not read {}", log_path.display()))?,
     ));
-    let reason = tool_log.last_error.as_deref().unwrap_or("no error was logged");
+    let reason = mariabackup_failure_cause(&tool_log);
     ensure!(
         status.success() && tool_log.completed,
         "mariadb-backup ended with {status}: {reason}; see {}",

@@ -119,11 +119,20 @@ pub fn create_dir_for_user(name: &str, dir: &Path) {
 
 /// Prepares the required paths and permanently switches to the user `name`. Only the steps that need root run as root.
 pub fn prepare_and_drop_privileges(name: &str, required_paths: &[PathsToPrepare]) -> Result<()> {
+    prepare_and_switch_user(name, required_paths, || drop_privileges(name))
+}
+
+/// Like [`prepare_and_drop_privileges`], but calls `switch_user` to become the user `name`.
+pub fn prepare_and_switch_user(
+    name: &str,
+    required_paths: &[PathsToPrepare],
+    switch_user: impl FnOnce() -> Result<()>,
+) -> Result<()> {
     if Uid::effective().is_root() {
         let owner = lookup_user(name)?;
         required_paths.iter().try_for_each(|required_paths| required_paths.prepare_as_root(&owner))?;
     }
-    drop_privileges(name)?;
+    switch_user()?;
     required_paths.iter().try_for_each(PathsToPrepare::prepare_as_owner)
 }
 

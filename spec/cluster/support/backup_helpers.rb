@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'openssl'
 require 'shellwords'
 require_relative 'cluster_helpers'
 
@@ -20,8 +21,12 @@ module BackupHelpers
   def warning_codes = ctl(0, 'status').out.scan(/^warning (\w+)/).flatten
   def ledger_rows(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
   def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
-  def wait_archived(last = gtid) = wait("#{last} to be archived") { sleep(0.5) && backup(0, 'transactions').out.include?(" #{last} ") }
-  def extra_store_entries(instance) = Dir.children(lab.vm(instance).vcap('store/mariadb')) - %w[data galera]
+  def extra_store_entries(instance) = Dir.children(lab.vm(instance).vcap('store/mariadb')) - %w[data galera] + Dir[lab.vm(instance).vcap('store/mariadb.verifying/*')]
+
+  # Waits until the transaction with the GTID `last` is archived after the backup `after`, or else the newest. Returns its ID.
+  def wait_archived(last = gtid, after: nil)
+    wait("#{last} to be archived") { sleep(0.5) && backup(0, 'transactions', *after).out.scan(/^([\d.]+) .* #{last} /).flatten.last }
+  end
 
   # Returns the arguments of the command printed at the end of a restore plan.
   def command_from_plan(plan) = expect_success(plan).out[/^  #{RUN} (restore .*)/mo, 1].gsub("\\\n", '').shellsplit
@@ -39,6 +44,14 @@ module BackupHelpers
       File.write(file, JSON.dump(JSON.parse(File.read(file)).merge(changes.transform_keys(&:to_s))))
       expect_success(lab.exec(i, 'sh', '-ec', "/var/vcap/jobs/backup/bin/stop; #{env.join(' ')} /var/vcap/jobs/backup/bin/start"))
     end
+  end
+
+  # Replaces the text of a backup.json with the block's result, and signs it with the instance's authentication key.
+  def edit_manifest(instance, file)
+    key = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out).fetch('authentication_key')
+    fields = yield(File.read(file)).sub(/\A\{\s*"hmac": "\h+",/, '')
+    message = ['json', file[%r{full/[^/]+/[^/]+\z}], fields].map { |part| [part.bytesize].pack('Q<') + part.b }.join
+    File.write(file, %({\n  "hmac": "#{OpenSSL::HMAC.hexdigest('SHA256', key, message)}",#{fields}))
   end
 
   # Runs a backup command and sends it the signal once it prints `text`. Returns the result.

@@ -3,14 +3,19 @@
 pub mod json;
 pub mod restore_preview;
 
-use galera::binlog::{BinlogCommitId, BinlogTransaction};
+use std::collections::BTreeSet;
+
 use galera::uuid::Uuid;
 use host::print_line;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use protocol::backup::recovery_window::{BackupReach, RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
+use protocol::types::schema_fingerprint::TableCountWithExamples;
 
-use crate::rules::recovery_target::ReplayPlan;
+use crate::archived_transaction::ArchivedTransaction;
+use crate::table_checks::format_table_list;
+use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
 
 /// Prints a message to standard output, wrapped to the terminal width.
 pub(crate) fn print_wrapped(message: &str) {
@@ -21,26 +26,65 @@ pub(crate) fn print_backup_removed(name: &str) {
     print_wrapped(&format!("Removed: {name}."));
 }
 
-pub(crate) fn format_gtid_and_time(transaction: &BinlogTransaction) -> String {
-    format!("GTID {} at {} UTC", transaction.gtid, transaction.time)
+/// Renders the transactions on both sides of the recovery target, and those that are skipped.
+pub(crate) fn render_target_transactions(backup: &BackupManifest, target: RecoveryTarget, replay: &ReplayPlan) -> String {
+    let line = |label: &str, text: &str| wrap_after_prefix(&format!("  {label:<15} "), text);
+    let describe = |transaction: &ArchivedTransaction| format!("{transaction}: {}", transaction.summary());
+    let last_applied = match (&replay.last_applied, &backup.chain_position) {
+        (Some(last), _) => describe(last),
+        (None, Some(point)) => {
+            format!("transaction {} at {} UTC, the last one in the backup", last_id_in_backup(point), point.time)
+        }
+        (None, None) => format!("seqno {}, the last one in the backup", backup.position.seqno()),
+    };
+    let first_left_out = match &replay.first_discarded {
+        Some(first) => describe(first),
+        None if target == RecoveryTarget::Backup => "the first transaction after the backup".into(),
+        None => "none found in the binlog archive".into(),
+    };
+    let mut lines: Vec<String> = replay.skipped.iter().map(|skipped| line("Skipped", &describe(skipped))).collect();
+    lines.extend([line("Last applied", &last_applied), line("First left out", &first_left_out)]);
+    lines.join("\n")
 }
 
-pub(crate) fn format_restore_point(backup: &BackupManifest, replay: &ReplayPlan) -> String {
-    let logs = replay
-        .last_applied
-        .as_ref()
-        .map(|last| format!(", and binlogs up to {}", format_gtid_and_time(last)))
-        .unwrap_or_default();
-    format!("backup {} at {}{logs}", backup.name, backup.position)
+/// Warns about `tables`, which are in the form of `BackupManifest::non_innodb_tables`. Returns `None` if there are none.
+pub(crate) fn format_non_innodb_warning(tables: &[String]) -> Option<String> {
+    let unique: BTreeSet<String> = tables.iter().cloned().collect();
+    (!unique.is_empty()).then(|| {
+        format!(
+            "rows can be missing from tables that did not use InnoDB when they were written: {}.",
+            TableCountWithExamples::from_names(unique.into_iter().collect())
+        )
+    })
 }
 
 fn format_labeled_line(label: &str, text: &str) -> String {
     wrap_after_prefix(&format!("  {label:<10} "), text)
 }
 
+/// Returns the end of the sentence about a passed verification, which says what became of the backup's binlogs.
+fn describe_replay(stored: &StoredBackup) -> String {
+    let (Some(point), Some(replay)) = (&stored.manifest.chain_position, stored.replay()) else { return String::new() };
+    match &replay.failure {
+        Some(failure) => format!(", but its binlogs FAILED: {}", WindowBreak::from(failure)),
+        None if replay.replayed_to == point.last_commit => String::new(),
+        None => format!("; binlogs replayed up to {}", replay.replayed_to.time),
+    }
+}
+
+/// Renders the recovery window and its breaks. `current_uuids` are the candidates for the cluster's state UUID.
+pub(crate) fn render_recovery_window(window: &RecoveryWindow, current_uuids: &[Uuid]) -> String {
+    let is_current = current_uuids.is_empty() || current_uuids.contains(&window.state_uuid);
+    let subject = if is_current { "The cluster" } else { "No backup has the cluster's state UUID. The newest other data" };
+    let breaks = window.breaks.iter().map(|found| format!("Later commits are NOT recoverable: {found}."));
+    let sentences = std::iter::once(format!("{subject} is {window}.")).chain(breaks);
+    sentences.map(|sentence| wrap_indented("", &sentence)).collect::<Vec<_>>().join("\n")
+}
+
 /// Renders a backup's metadata as labeled lines.
-fn render_backup_details(StoredBackup { manifest, verification }: &StoredBackup) -> [String; 5] {
+fn render_backup_details(stored: &StoredBackup) -> [String; 5] {
     const MAX_DATABASES_LISTED: usize = 8;
+    let StoredBackup { manifest, verification } = stored;
     let encryption = if manifest.recipients.is_empty() { "not encrypted" } else { "encrypted" };
     let databases = match manifest.databases.split_at_checked(MAX_DATABASES_LISTED) {
         Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
@@ -49,8 +93,12 @@ fn render_backup_details(StoredBackup { manifest, verification }: &StoredBackup)
     };
     let verification_text = match verification {
         None => "not yet".into(),
-        Some(VerificationRecord { verified_at, member, result: VerificationResult::Passed { restore_secs, .. } }) => {
-            format!("{verified_at} on {member}, in {restore_secs} s")
+        Some(VerificationRecord { verified_at, member, result: VerificationResult::Passed { restore_secs, .. }, .. }) => {
+            let exceptions = match stored.broken_tables() {
+                [] => String::new(),
+                tables => format!(", except for {} (already broken in the cluster)", format_table_list(tables)),
+            };
+            format!("{verified_at} on {member}, in {restore_secs} s{exceptions}{}", describe_replay(stored))
         }
         Some(VerificationRecord { result: VerificationResult::Corrupt { reason }, .. }) => {
             format!("no, it is CORRUPT: {reason}")
@@ -73,15 +121,17 @@ fn render_backup_details(StoredBackup { manifest, verification }: &StoredBackup)
     ]
 }
 
-/// Renders one backup for `galera-ctl backup list`. `last_archived` is the last commit in the binlogs that follow the
-/// backup, and `current_uuids` are the candidates for the cluster's state UUID.
-pub fn render_backup_entry(
-    stored: &StoredBackup,
-    last_archived: Option<BinlogCommitId>,
-    current_uuids: &[Uuid],
-) -> String {
-    let logs =
-        last_archived.map_or("none archived".into(), |last| format!("up to {}, seqno {}", last.time, last.seqno));
+/// Renders one backup for `galera-ctl backup list`. `reach` is `None` for a corrupt backup, and `current_uuids` are the
+/// candidates for the cluster's state UUID.
+pub fn render_backup_entry(stored: &StoredBackup, reach: Option<&BackupReach>, current_uuids: &[Uuid]) -> String {
+    let stopped_by = reach.and_then(|reach| reach.stopped_by.as_ref());
+    let logs = match (reach.and_then(BackupReach::last_binlog_commit), stopped_by) {
+        (Some(last), None) => format!("up to {}, seqno {}", last.time, last.seqno),
+        (Some(last), Some(found)) => format!("ONLY up to {}, seqno {}: {found}", last.time, last.seqno),
+        (None, Some(found)) => format!("NONE can be applied: {found}"),
+        (None, None) if reach.is_none() => "none can be applied to a corrupt backup".into(),
+        (None, None) => "none archived".into(),
+    };
     let state_uuid_text = match current_uuids {
         [] => "cannot be compared: no member reports a state UUID",
         _ if current_uuids.contains(&stored.manifest.position.state_uuid()) => "same as the cluster's",

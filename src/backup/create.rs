@@ -15,15 +15,16 @@ use galera::binlog::LOCAL_GTID_DOMAIN_ID;
 use galera::mariabackup_log::{self, MariabackupSummary};
 use galera::timestamp::Timestamp;
 use host::datadir_and_galera_files::DataDir;
-use host::progress_meter::{ProgressMeter, describe_transfer};
+use host::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::{self, LossyUtf8Column};
 use host::sst_compress_and_repair::{self, TruncatedStream};
 use host::state_store::StateStore;
-use host::{backup_status_file, clock, mariadbd, seed_and_heartbeat};
+use host::unsupported_tables::find_non_innodb_tables;
+use host::{backup_status_file, cli, clock, mariadbd, seed_and_heartbeat};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::backup::binlog_chain::{BackupChainPosition, last_commit_in_chain};
-use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, expired_backups};
+use protocol::backup::manifest_and_retention::{BackupManifest, BackupTrigger, StoredBackup, expired_backups};
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
@@ -35,6 +36,8 @@ use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::output::{print_backup_removed, print_wrapped};
 use crate::repository::data_object_key;
 use crate::rules::task_assignment_and_schedule::{NoBackupSourceReason, is_restore_running, select_backup_source};
+use crate::server_settings::query_server_settings;
+use crate::server_wait::ServerWaitReporter;
 use crate::table_checksums::TableChecksumSample;
 use crate::unpack_and_prepare::wait_for_mariabackup;
 
@@ -42,9 +45,9 @@ use crate::unpack_and_prepare::wait_for_mariabackup;
 pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {
     let peers = context.poll_members();
     match select_backup_source(&peers) {
-        Ok(source) => {
-            run_or_follow_task(context, BackupTask::Take, &peers, source, || create_backup_and_prune(context))
-        }
+        Ok(source) => run_or_follow_task(context, BackupTask::Take, &peers, source, || {
+            create_backup_and_prune(context, BackupTrigger::Operator)
+        }),
         Err(reason) => {
             let reason = match reason {
                 NoBackupSourceReason::NoPrimary => "there is no primary component".into(),
@@ -59,17 +62,22 @@ pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {
     }
 }
 
-/// Takes a backup from this member, then deletes expired backups and binlogs unless a restore is running.
-pub fn create_backup_and_prune(context: &BackupContext) -> Result<ProgramExit> {
+/// Takes a backup from this member, then deletes expired backups and binlogs unless a restore is running. A failure to
+/// delete is only a warning.
+pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) -> Result<ProgramExit> {
     context.run_and_record_failure(BackupTask::Take, || {
         let (started_at, local_name) = (Instant::now(), &context.member.instance);
         print_wrapped(&format!(
             "{local_name} is taking a backup of cluster {} into {}.",
             context.member.cluster.name, context.repository
         ));
-        remove_unfinished_backups(context)?;
-        let backup =
-            take_backup(context, format!("{}-{}", format_name_timestamp(clock::now()), local_name.replace('/', "-")))?;
+        // Done first, because the new backup may need the space.
+        let mut prune_errors = remove_unfinished_backups(context);
+        let backup = take_backup(
+            context,
+            format!("{}-{}", format_name_timestamp(clock::now()), local_name.replace('/', "-")),
+            trigger,
+        )?;
         context.repository.write_manifest(&backup)?;
         print_wrapped(&format!(
             "Taken: {}, at position {}. {} of data, stored as {}, in {} s.",
@@ -79,20 +87,37 @@ pub fn create_backup_and_prune(context: &BackupContext) -> Result<ProgramExit> {
             format_bytes(backup.stored_bytes),
             started_at.elapsed().as_secs()
         ));
-        if is_restore_running(&context.poll_members()) {
-            return Ok(());
+        if !is_restore_running(&context.poll_members()) {
+            prune_errors.extend(remove_expired_backups(context));
+            prune_errors.extend(context.repository.prune_binlogs().err());
         }
-        for StoredBackup { manifest, .. } in expired_backups(
-            &context.repository.inventory()?.backups,
-            context.config.keep,
-            context.config.keep_for,
-            clock::now(),
-        ) {
-            context.repository.remove_backup(&manifest.name)?;
-            print_backup_removed(&manifest.name);
-        }
-        context.repository.prune_binlogs()
+        report_prune_errors(context, &prune_errors)
     })
+}
+
+/// Prints each error as a warning, and records the first for `galera-ctl status`. Without errors, clears that record.
+fn report_prune_errors(context: &BackupContext, errors: &[anyhow::Error]) -> Result<()> {
+    for error in errors {
+        cli::print_error("warning", format!("{error:#}"));
+    }
+    match errors {
+        [] => context.clear_failure(BackupTask::Prune),
+        [only] => context.record_failure(BackupTask::Prune, format!("{only:#}")),
+        [first, rest @ ..] => context.record_failure(BackupTask::Prune, format!("{first:#} (and {} more)", rest.len())),
+    }
+}
+
+/// Deletes the backups that are past their retention. Returns an error for each one that remains.
+fn remove_expired_backups(context: &BackupContext) -> Vec<anyhow::Error> {
+    let backups = match context.repository.inventory() {
+        Ok(inventory) => inventory.backups,
+        Err(e) => return vec![e],
+    };
+    let remove = |StoredBackup { manifest, .. }: &StoredBackup| {
+        context.repository.remove_backup(&manifest.name).inspect(|()| print_backup_removed(&manifest.name)).err()
+    };
+    let expired = expired_backups(&backups, context.config.keep, context.config.keep_for, clock::now());
+    expired.into_iter().filter_map(remove).collect()
 }
 
 fn format_name_timestamp(time: Timestamp) -> String {
@@ -100,27 +125,23 @@ fn format_name_timestamp(time: Timestamp) -> String {
 }
 
 /// Deletes this member's unfinished backups, and those of other members that were started more than seven days ago.
-fn remove_unfinished_backups(context: &BackupContext) -> Result<()> {
+/// Returns an error for each one that remains.
+fn remove_unfinished_backups(context: &BackupContext) -> Vec<anyhow::Error> {
     let cutoff = format_name_timestamp(clock::now().saturating_sub(Duration::from_secs(7 * 24 * 3600)));
     let local_name = context.member.instance.replace('/', "-");
     let is_abandoned = |name: &&String| {
         name.split_once('-')
             .is_some_and(|(time, member)| time.len() == cutoff.len() && (member == local_name || *time < *cutoff))
     };
-    context
-        .repository
-        .inventory()?
-        .unfinished
-        .iter()
-        .filter(is_abandoned)
-        .try_for_each(|name| context.repository.remove_backup(name))
+    let remove = |name: &String| context.repository.remove_backup(name).err();
+    match context.repository.inventory() {
+        Ok(inventory) => inventory.unfinished.iter().filter(is_abandoned).filter_map(remove).collect(),
+        Err(e) => vec![e],
+    }
 }
 
-fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> {
-    ensure!(
-        context.repository.inventory()?.backups.iter().all(|entry| entry.manifest.name != name),
-        "{name} exists already"
-    );
+fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) -> Result<BackupManifest> {
+    ensure!(!context.repository.inventory_for_writing()?.has_manifest(&name), "{name} exists already");
     // Verification would not notice the missing tables, and such backups would displace the complete ones.
     if let Some(table) = DataDir::new(&context.member.mariadb.data_dir).tables_missing_from_sst().first() {
         bail!("table {table} has been missing on this member since its last SST");
@@ -134,7 +155,8 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
     let (tool_log, data_bytes, (stored_bytes, sha256)) = stream_backup(context, &name)?;
     if mariabackup_log::backup_ran_without_desync(&mariadbd::read_error_log_from(&context.member, error_log_offset)) {
-        context.repository.remove_backup(&name)?;
+        // If this fails, the next backup removes the data as an unfinished backup.
+        let _ = context.repository.remove_backup(&name);
         bail!("the server did not pause for the backup, so its position is not known");
     }
     let finished_at = clock::now();
@@ -142,16 +164,15 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
         // This causal read fails if the member was partitioned or evicted as inconsistent during the backup.
         seed_and_heartbeat::read_heartbeat_token(server)
             .context("could not check that this member is still in the primary component")?;
-        let settings = server.query_first("SELECT VERSION(), @@lower_case_table_names")?;
-        let (version, lower_case_table_names) = settings.context("the server reported no version")?;
+        let version = server.query_first("SELECT VERSION()")?.context("the server reported no version")?;
         let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |LossyUtf8Column(name)| name)?;
         databases.retain(|entry| {
             !["information_schema", "mariadb_galera", "mysql", "performance_schema", "sys"].contains(&&**entry)
         });
-        let backups = context.repository.inventory()?.backups;
+        let inventory = context.repository.inventory()?;
         let chain_position = match log_from.zip(tool_log.binlog_coordinates) {
             Some((from, (file, length))) => {
-                let chain = continuable_chain(context, server, &backups)?.unwrap_or_else(|| name.clone());
+                let chain = continuable_chain(context, server, &inventory.backups)?.unwrap_or_else(|| name.clone());
                 BinlogFilesSnapshot::from_server(server)?
                     .and_then(|log| find_chain_position(&log.truncated_at(&file, length)?, &from, chain))
             }
@@ -159,18 +180,21 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
         };
         Ok(BackupManifest {
             name,
-            sequence_number: backups.last().map_or(1, |newest| newest.manifest.sequence_number.saturating_add(1)),
+            sequence_number: inventory.next_sequence_number(finished_at),
             cluster: context.member.cluster.name.clone(),
             taken_from: context.member.instance.clone(),
             finished_at,
+            trigger,
             position: tool_log.position.context("mariadb-backup reported no position")?,
             min_innodb_seqno: chain_position.as_ref().map_or(min_seqno, |point| point.last_commit.seqno),
             epoch_id: StateStore::in_dir(&context.member.paths.state_dir).load_member_state().own_epoch_id,
             chain_position,
             server_version: version,
             tool_version: env!("CARGO_PKG_VERSION").into(),
-            lower_case_table_names,
+            server_settings: query_server_settings(server)?,
             databases,
+            non_innodb_tables: find_non_innodb_tables(&context.member.mariadb.data_dir)
+                .context("could not list the tables that do not use InnoDB")?,
             table_checksums: sample.into_checksums_of_unchanged_tables(server),
             recipients: context.config.recipients.clone(),
             data_bytes,
@@ -185,11 +209,12 @@ fn query_with_timeout<T: Send + 'static>(
     context: &BackupContext,
     query: impl FnOnce(&BackupContext, &mut Conn) -> Result<T> + Send + 'static,
 ) -> Result<T> {
+    let mut wait = ServerWaitReporter::new(context, "the server, which must accept writes during a backup");
     let (stall_timeout, context) = (context.config.stall_timeout, context.clone());
     run_with_stall_timeout(
         "the server",
         stall_timeout,
-        || 0,
+        || wait.on_progress(0),
         move || query(&context, &mut context.connect_to_server()?),
     )
 }
@@ -267,18 +292,20 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
         limit_mib_per_sec: context.config.speed_limit,
         next_read_at: Instant::now(),
     };
-    let copied = Arc::clone(&bytes_read);
-    let _meter = ProgressMeter::start(move || describe_transfer("Copying", copied.load(Ordering::Relaxed), expected));
+    // Like an SST, a backup leaves out the gcache, the binlogs and most of the redo log.
+    let to_copy = DataDir::new(&member.mariadb.data_dir).estimate_sst_size_bytes()?;
+    let _meter = ProgressMeter::with_estimate("Copying", WorkUnit::Bytes, &bytes_read, to_copy);
     let repository = context.repository.clone();
-    let key = data_object_key(name, repository.keys.is_encryption_enabled());
+    let key = data_object_key(name, repository.access.encryption.is_encryption_enabled());
     let store = move || {
         repository
             .write_object(&key, expected, |writer| sst_compress_and_repair::repair_dropped_databases(throttled, writer))
     };
+    let mut wait = ServerWaitReporter::new(context, "mariadb-backup or the backup storage");
     let stored = run_with_stall_timeout(
         "the backup",
         context.config.stall_timeout,
-        || bytes_read.load(Ordering::Relaxed),
+        || wait.on_progress(bytes_read.load(Ordering::Relaxed)),
         store,
     );
     if stored.as_ref().is_err_and(|e| e.is::<TruncatedStream>()) {

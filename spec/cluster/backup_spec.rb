@@ -36,9 +36,9 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Verified +20/m)
     expect(JSON.parse(backup(2, 'list', '--json').out)['backups'].first).to include('name' => manifest['name'], 'verification' => include('passed' => true))
     expect(extra_store_entries(2)).to eq([])
-    wait('the warning to clear') { warning_codes.grep(/Backup/).empty? }
-    expect(ctl(0, 'status').text).to match(/Backups: last verified backup \d+ (s|min)/)
-    expect(ctl(0, 'diagnose', '--once').text).to include("The newest verified backup is #{manifest['name']}")
+    wait('the warning to clear') { warning_codes.grep(/Backup/) == ['BackupsOnLocalDisk'] }
+    expect(ctl(0, 'status').text).to match(/Backups: recoverable from .* verified up to 20/)
+    expect(ctl(0, 'diagnose', '--once').text).to include("The backup that reaches furthest is #{manifest['name']}")
     expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_verified\{.*\} 1/)
   end
 
@@ -164,10 +164,10 @@ RSpec.describe 'backups to a directory', type: :cluster do
     take_backup(2)
     expect(stored_backups).to eq([*verified, stored_backups.max])
     manifest, archive = %w[backup.json data.mbstream.zst].map { |file| File.join(stored_backups.max, file) }
-    File.write(manifest, File.read(manifest).sub(/"checksum": \d+/, '"checksum": 1'))
+    edit_manifest(2, manifest) { |json| json.sub(/"checksum": \d+/, '"checksum": 1') }
     expect(status_and_error(backup(2, 'verify'))).to match([1, /differs from the table on the source member/])
     File.open(archive, 'r+b') { |file| file.seek(File.size(archive) / 2) && file.write('x' * 64) }
-    expect(status_and_error(backup(2, 'verify'))).to match([1, /does not match its recorded checksum/])
+    expect(status_and_error(backup(2, 'verify'))).to match([1, /is damaged or forged: its MAC does not match/])
     expect(backup(2, 'list').out).to include('CORRUPT')
     expect(command_from_plan(backup(2, 'restore'))).to include(File.basename(verified.last))
   end
@@ -271,7 +271,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_success(backup(2, *command))
     lab.power_on(0)
     expect(wait('the excluded member to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include('StateUuidMismatch')
-    expect(expect_success(ctl(0, 'rejoin', '--abandon-data')).text).to include("No backup contains the cluster's current data")
+    expect(expect_success(ctl(0, 'rejoin', '--abandon-data')).text).to include("Backups: no backup contains the cluster's current data")
     expect_ledger(ledger.dup)
 
     wait_sst_flushed

@@ -6,10 +6,11 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::ValueEnum;
 use host::backup_args::RestorePointArgs;
 use host::print_line;
+use protocol::backup::manifest_and_retention::BackupTrigger;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
@@ -63,14 +64,20 @@ pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<Prog
         {
             Ok(ProgramExit::Done)
         }
-        BbrScript::Backup => create::create_backup_and_prune(context),
+        BbrScript::Backup => create::create_backup_and_prune(context, BackupTrigger::Operator),
         BbrScript::PreRestoreLock => Ok(check_restore(&context.poll_members(), acting_member, &consent, 0)
             .map_or_else(|reason| print_refusal(&reason), |()| ProgramExit::Done)),
-        BbrScript::Restore => restore_cluster(
-            context,
-            &RestorePoint::from_args(&context.repository, &RestorePointArgs::default())?,
-            &consent,
-        ),
+        BbrScript::Restore => {
+            let inventory = context.repository.inventory()?;
+            if let Some(problem) = context.repository.describe_unauthenticated(&inventory.unauthenticated) {
+                bail!("{problem}. Add the artifact's key to authentication.old_keys, and deploy");
+            }
+            restore_cluster(
+                context,
+                &RestorePoint::from_args(&context.repository, &RestorePointArgs::default(), None)?,
+                &consent,
+            )
+        }
         BbrScript::PreBackupLock | BbrScript::PostBackupUnlock | BbrScript::PostRestoreUnlock => {
             let (started_at, timeout) = (Instant::now(), SYNCED_TIMEOUT);
             while !context.poll_members().iter().any(|peer| peer.member.name == *acting_member && is_synced(peer)) {

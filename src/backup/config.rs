@@ -9,7 +9,9 @@ use galera::timestamp::Timestamp;
 use host::config::{Config, Secret};
 use serde::Deserialize;
 
-use crate::compress_and_encrypt::EncryptionKeys;
+use crate::authentication::AuthenticationKeys;
+use crate::encryption::EncryptionKeys;
+use crate::storage::config::StorageConfig;
 
 /// Contents of `galera-backup.yml`.
 #[derive(Debug, Clone, Deserialize)]
@@ -19,17 +21,17 @@ pub struct BackupConfig {
     pub member: PathBuf,
     /// Name of the BOSH deployment. Each deployment stores its backups under a directory of this name.
     pub deployment: String,
-    /// Directory in which backups are stored if `s3` is not set.
-    pub directory: PathBuf,
-    /// Mount point that contains `directory`. The directory is not used unless this is mounted.
-    pub mounted_at: PathBuf,
-    pub s3: Option<S3Config>,
+    pub storage: StorageConfig,
     /// Timeout for one storage operation: a request, or the next chunk of a stream.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub store_timeout: Duration,
     /// Maximum time that a step of a backup, verification or restore may make no progress.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub stall_timeout: Duration,
+    /// The secret with which the repository's files are signed.
+    pub authentication_key: Secret,
+    /// Secrets that are accepted when files are read, in addition to `authentication_key`.
+    pub old_authentication_keys: Vec<Secret>,
     /// The age public keys to which backups are encrypted. Empty disables encryption.
     pub recipients: Vec<String>,
     /// The age private keys for decrypting backups, one per line.
@@ -73,23 +75,6 @@ pub struct BackupConfig {
     pub log_dir: PathBuf,
 }
 
-/// Location and credentials of an S3-compatible bucket.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct S3Config {
-    pub bucket: String,
-    /// Key prefix within the bucket; may be empty.
-    pub prefix: String,
-    /// URL of the S3 service; `None` for Amazon S3.
-    pub endpoint: Option<String>,
-    pub region: String,
-    /// S3 access key. If `None`, credentials come from the VM's instance profile.
-    pub access_key_id: Option<String>,
-    pub secret_access_key: Option<Secret>,
-    /// CA certificates in PEM format, trusted in addition to the system's.
-    pub ca: Option<String>,
-}
-
 /// A cron expression, evaluated in UTC.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(try_from = "String")]
@@ -115,24 +100,27 @@ impl CronSchedule {
     }
 }
 
+impl BackupConfig {
+    /// Returns the configured authentication keys, which also accept files that were signed with `additional` keys.
+    pub(crate) fn authentication_keys<'a>(
+        &'a self,
+        additional: impl IntoIterator<Item = &'a str>,
+    ) -> anyhow::Result<AuthenticationKeys> {
+        let old = self.old_authentication_keys.iter().map(Secret::reveal);
+        AuthenticationKeys::new(self.authentication_key.reveal(), old.chain(additional))
+    }
+}
+
 impl Config for BackupConfig {
     fn validation_error(&self) -> Option<String> {
-        let (directory, disk) = (self.directory.display(), self.mounted_at.display());
-        let has_partial_credentials = |s3: &S3Config| s3.access_key_id.is_some() != s3.secret_access_key.is_some();
-        let is_invalid_url =
-            |url: &str| !reqwest::Url::parse(url).is_ok_and(|url| ["http", "https"].contains(&url.scheme()));
-        Some(if !self.directory.is_absolute() {
-            format!("directory: expected an absolute path, found {directory}")
-        } else if !self.directory.starts_with(&self.mounted_at) {
-            format!("directory: expected a path below mounted_at ({disk}), found {directory}")
+        Some(if let Some(error) = self.storage.validation_error() {
+            error
         } else if self.keep == 0 {
             "keep: expected at least 1".into()
         } else if self.interval.min(self.store_timeout) < Duration::from_secs(1) {
             "interval, store_timeout: expected at least 1s".into()
-        } else if self.s3.as_ref().is_some_and(has_partial_credentials) {
-            "s3: access_key_id and secret_access_key must be set together".into()
-        } else if self.s3.as_ref().and_then(|s3| s3.endpoint.as_deref()).is_some_and(is_invalid_url) {
-            "s3.endpoint: expected a URL that begins with https or http".into()
+        } else if let Err(reason) = self.authentication_keys([]) {
+            format!("authentication.key, authentication.old_keys: {reason}")
         } else if self.identity.is_some() && self.recipients.is_empty() {
             "encryption.identity is given without encryption.recipients: nothing would be encrypted".into()
         } else if self.verify_schedule.is_some() && !self.recipients.is_empty() && self.identity.is_none() {

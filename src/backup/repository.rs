@@ -4,26 +4,35 @@
 //! full/NAME/data.mbstream.zst[.age]    output of mariadb-backup
 //! full/NAME/backup.json                manifest; written last and deleted first, so it marks a complete backup
 //! full/NAME/verified-N.json            result of the Nth verification
-//! logs/CHAIN/SEQNO-TIME-SEQNO-TIME.binlog.zst[.age]
+//! logs/CHAIN/SEQNO-TIME-SEQNO-TIME-MAC.binlog.zst[.age]
 //! ```
+//!
+//! The storage is not trusted. A file that fails [authentication](crate::authentication) is reported, but is neither
+//! used nor deleted automatically, because it may be a good file under a key that is missing from the configuration.
+//!
+//! The repository belongs to the cluster that took its newest backup. Other clusters may only read it. If two clusters
+//! take their first backups at the same time, they agree on the owner as soon as both backups are listed.
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use galera::binlog::BinlogCommitId;
 use galera::timestamp::Timestamp;
 use protocol::backup::binlog_chain::{BinlogSegment, is_segment_expired};
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord};
+use protocol::shell_commands::BACKUP_COMMAND;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
-use crate::compress_and_encrypt::EncryptionKeys;
+use crate::authenticated_frames::{FrameReader, FrameWriter};
+use crate::authentication::AuthenticationKeys;
+use crate::encryption::EncryptionKeys;
 use crate::io_guards_and_hashing::HashingStream;
 use crate::storage::ObjectStorage;
 
@@ -42,36 +51,133 @@ impl fmt::Display for CorruptBackupError {
 
 impl std::error::Error for CorruptBackupError {}
 
-/// One deployment's backups and archived binlogs, with the keys to encrypt and decrypt them.
+/// Error for a binlog segment whose content is corrupt, truncated or not authentic, as opposed to a failure of the
+/// storage or the keys. Retrying does not help. [`BackupRepository::read_segment`] returns it.
+#[derive(Debug)]
+pub(crate) struct SegmentUnreadable {
+    pub segment: BinlogSegment,
+    pub reason: String,
+}
+
+impl fmt::Display for SegmentUnreadable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "binlog segment {} is unreadable: {}", segment_object_key(&self.segment), self.reason)
+    }
+}
+
+impl std::error::Error for SegmentUnreadable {}
+
+/// Error for an attempt to change a repository that belongs to another cluster.
+#[derive(Debug)]
+pub(crate) struct ForeignRepository {
+    repository: String,
+    owner: String,
+    cluster: String,
+}
+
+impl fmt::Display for ForeignRepository {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ForeignRepository { repository, owner, cluster } = self;
+        write!(
+            f,
+            "{repository} belongs to cluster {owner}, so cluster {cluster} does not change it. Give each cluster its \
+             own directory or prefix. If this cluster was renamed, run `{BACKUP_COMMAND} take --claim-repository`"
+        )
+    }
+}
+
+impl std::error::Error for ForeignRepository {}
+
+/// The keys of a repository, and the cluster on whose behalf it is used.
+#[derive(Clone)]
+pub struct RepositoryAccess {
+    pub encryption: EncryptionKeys,
+    pub authentication: AuthenticationKeys,
+    /// Name of the cluster whose backups are used. `None` stands for the repository's owner, whatever its name.
+    pub cluster: Option<String>,
+    /// Allows `cluster` to write to another cluster's repository. Its next backup makes it the owner.
+    pub claims_ownership: bool,
+}
+
+/// One deployment's backups and archived binlogs, with the keys to read and write them.
 #[derive(Clone)]
 pub struct BackupRepository {
     storage: Arc<dyn ObjectStorage>,
-    pub(crate) keys: EncryptionKeys,
-    /// Contents of the JSON files read so far, by storage key. These files are immutable, so entries never become
-    /// stale.
-    metadata_cache: Arc<Mutex<BTreeMap<String, Vec<u8>>>>,
+    pub(crate) access: RepositoryAccess,
+    /// The authentic JSON files that were read recently, by storage key.
+    metadata_cache: Arc<Mutex<BTreeMap<String, CachedFile>>>,
+}
+
+struct CachedFile {
+    read_at: Instant,
+    content: Vec<u8>,
 }
 
 /// The backups found in the repository, grouped by completeness.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BackupInventory {
-    /// Complete backups, oldest first.
+    /// The cluster's complete backups, oldest first.
     pub backups: Vec<StoredBackup>,
+    /// Complete backups of clusters with other names, oldest first.
+    pub foreign: Vec<StoredBackup>,
+    /// Name of the cluster that took the newest backup; `None` if there is no backup.
+    pub owner: Option<String>,
     /// Names of backup directories that have no `backup.json`.
     pub unfinished: Vec<String>,
-    /// Names of backup directories whose `backup.json` is invalid or whose data file is missing.
+    /// Names of backups whose `backup.json` is authentic, but is invalid or refers to a missing data file.
     pub unreadable: Vec<String>,
+    /// Storage keys of the manifests and verification records that fail authentication.
+    pub unauthenticated: Vec<String>,
 }
 
-impl fmt::Display for BackupRepository {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.storage.fmt(f)
+impl BackupInventory {
+    /// Returns whether a backup called `name` has a manifest, whether or not the backup is usable.
+    pub(crate) fn has_manifest(&self, name: &str) -> bool {
+        self.backups.iter().chain(&self.foreign).any(|stored| stored.manifest.name == name)
+            || self.unreadable.iter().any(|unreadable| unreadable == name)
+            || self.unauthenticated.contains(&manifest_key(name))
+    }
+
+    /// Returns the sequence number for a new backup. It is at least the Unix time, so that the new backup also sorts
+    /// after backups that are not visible now, for example because their authentication key is missing.
+    pub(crate) fn next_sequence_number(&self, now: Timestamp) -> u64 {
+        let numbers = self.backups.iter().chain(&self.foreign).map(|stored| stored.manifest.sequence_number);
+        numbers.max().unwrap_or(0).saturating_add(1).max(now.0 / 1000)
     }
 }
 
+/// The binlog segments found in the repository.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SegmentInventory {
+    /// The segments whose names are authentic.
+    pub segments: Vec<BinlogSegment>,
+    /// Storage keys of the other segments.
+    pub unauthenticated: Vec<String>,
+}
+
+/// Shows the location, in backticks if it contains a space, so that it is not wrapped.
+impl fmt::Display for BackupRepository {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&quote_if_spaced(self.location()))
+    }
+}
+
+fn quote_if_spaced(path: String) -> String {
+    if path.contains(' ') { format!("`{path}`") } else { path }
+}
+
 impl BackupRepository {
-    pub(crate) fn new(storage: Arc<dyn ObjectStorage>, keys: EncryptionKeys) -> BackupRepository {
-        BackupRepository { storage, keys, metadata_cache: Arc::default() }
+    pub(crate) fn new(storage: Arc<dyn ObjectStorage>, access: RepositoryAccess) -> BackupRepository {
+        BackupRepository { storage, access, metadata_cache: Arc::default() }
+    }
+
+    /// Returns the path or URL of the repository.
+    pub(crate) fn location(&self) -> String {
+        self.storage.to_string()
+    }
+
+    fn display_path(&self, key: &str) -> String {
+        quote_if_spaced(format!("{}/{key}", self.storage))
     }
 
     fn list_keys(&self, dir: &str) -> Result<Vec<String>> {
@@ -79,50 +185,96 @@ impl BackupRepository {
     }
 
     pub(crate) fn inventory(&self) -> Result<BackupInventory> {
+        /// The JSON files are immutable, but are read again after this time so that damage is noticed.
+        const CACHE_LIFETIME: Duration = Duration::from_secs(300);
         let keys: BTreeSet<String> = self.list_keys("full")?.into_iter().collect();
-        self.metadata_cache.lock().unwrap_or_else(PoisonError::into_inner).retain(|key, _| keys.contains(key));
-        let mut inventory = BackupInventory::default();
-        for name in keys.iter().filter_map(|key| key.split('/').nth(1)).collect::<BTreeSet<&str>>() {
+        let is_current =
+            |key: &String, file: &mut CachedFile| keys.contains(key) && file.read_at.elapsed() < CACHE_LIFETIME;
+        self.metadata_cache.lock().unwrap_or_else(PoisonError::into_inner).retain(is_current);
+        let (mut inventory, mut complete) = (BackupInventory::default(), Vec::new());
+        for name in keys.iter().filter_map(|key| backup_name_of_key(key)).collect::<BTreeSet<&str>>() {
             if !keys.contains(&manifest_key(name)) {
                 inventory.unfinished.push(name.to_owned());
                 continue;
             }
+            let Some(json) = self.read_authentic_json(&manifest_key(name))? else {
+                inventory.unauthenticated.push(manifest_key(name));
+                continue;
+            };
             let is_complete = |manifest: &BackupManifest| {
                 manifest.name == name && keys.contains(&data_object_key_from_manifest(manifest))
             };
-            let Some(manifest) = self.read_json(&manifest_key(name))?.filter(is_complete) else {
+            let Some(manifest) = serde_json::from_slice(&json).ok().filter(is_complete) else {
                 inventory.unreadable.push(name.to_owned());
                 continue;
             };
-            let verification_key = keys.iter().rfind(|key| parse_verification_number(name, key).is_some());
-            inventory.backups.push(StoredBackup {
-                manifest,
-                verification: verification_key.map(|key| self.read_json(key)).transpose()?.flatten(),
-            });
+            let newest_record = self.newest_verification(name, &keys, &mut inventory.unauthenticated)?;
+            let verification = newest_record.and_then(|(_, json)| serde_json::from_slice(&json).ok());
+            complete.push(StoredBackup { manifest, verification });
         }
-        inventory.backups.sort_by_key(|stored| (stored.manifest.sequence_number, stored.manifest.finished_at));
+        complete.sort_by_key(|stored| (stored.manifest.sequence_number, stored.manifest.finished_at));
+        inventory.owner = complete.last().map(|newest| newest.manifest.cluster.clone());
+        let cluster = self.access.cluster.as_ref().or(inventory.owner.as_ref());
+        (inventory.backups, inventory.foreign) =
+            complete.into_iter().partition(|stored| Some(&stored.manifest.cluster) == cluster);
         Ok(inventory)
     }
 
-    /// Reads and caches a JSON file from the repository. Returns `None` if it is truncated or has an unexpected format.
-    fn read_json<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>> {
+    /// Returns the inventory, or fails with [`ForeignRepository`] if this cluster may not change the repository.
+    pub(crate) fn inventory_for_writing(&self) -> Result<BackupInventory> {
+        let inventory = self.inventory()?;
+        if let (Some(owner), Some(cluster)) = (&inventory.owner, &self.access.cluster)
+            && owner != cluster
+            && !self.access.claims_ownership
+        {
+            bail!(ForeignRepository { repository: self.to_string(), owner: owner.clone(), cluster: cluster.clone() });
+        }
+        Ok(inventory)
+    }
+
+    /// Returns the number and content of a backup's newest authentic verification record among `keys`. Adds the newer
+    /// records to `unauthenticated`.
+    fn newest_verification(
+        &self,
+        name: &str,
+        keys: &BTreeSet<String>,
+        unauthenticated: &mut Vec<String>,
+    ) -> Result<Option<(u32, Vec<u8>)>> {
+        for key in keys.iter().rev() {
+            let Some(number) = parse_verification_number(name, key) else { continue };
+            match self.read_authentic_json(key)? {
+                Some(json) => return Ok(Some((number, json))),
+                None => unauthenticated.push(key.clone()),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads and caches a JSON file from the repository. Returns `None` if it fails authentication.
+    fn read_authentic_json(&self, key: &str) -> Result<Option<Vec<u8>>> {
         const MAX_JSON_BYTES: u64 = 16 << 20;
         let cache = || self.metadata_cache.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut bytes = cache().get(key).cloned().unwrap_or_default();
-        if bytes.is_empty() {
-            let read =
-                self.storage.open(key).and_then(|reader| Ok(reader.take(MAX_JSON_BYTES).read_to_end(&mut bytes)?));
-            read.with_context(|| format!("could not read {self}/{key}"))?;
+        if let Some(file) = cache().get(key) {
+            return Ok(Some(file.content.clone()));
         }
-        Ok(serde_json::from_slice(&bytes).ok().inspect(|_| drop(cache().insert(key.to_owned(), bytes))))
+        let mut content = Vec::new();
+        let read =
+            self.storage.open(key).and_then(|reader| Ok(reader.take(MAX_JSON_BYTES).read_to_end(&mut content)?));
+        read.with_context(|| format!("could not read {}", self.display_path(key)))?;
+        if !self.access.authentication.verify_json(key, &content) {
+            return Ok(None);
+        }
+        cache().insert(key.to_owned(), CachedFile { read_at: Instant::now(), content: content.clone() });
+        Ok(Some(content))
     }
 
     fn write_json(&self, key: &str, value: &impl Serialize) -> Result<()> {
+        self.inventory_for_writing()?;
         let written = self.storage.create(key, 0).and_then(|mut upload| {
-            upload.write_all(&serde_json::to_vec_pretty(value)?)?;
+            upload.write_all(self.access.authentication.sign_json(key, value)?.as_bytes())?;
             upload.finish()
         });
-        written.with_context(|| format!("could not write {self}/{key}"))
+        written.with_context(|| format!("could not write {}", self.display_path(key)))
     }
 
     /// Writes `backup.json`, which marks the backup as complete. Call this only after the backup's data is stored.
@@ -131,24 +283,83 @@ impl BackupRepository {
     }
 
     pub(crate) fn record_verification(&self, name: &str, verification: &VerificationRecord) -> Result<()> {
-        let last = self
-            .list_keys(&format!("full/{name}"))?
-            .iter()
-            .filter_map(|key| parse_verification_number(name, key))
-            .max();
+        let keys = self.list_keys(&format!("full/{name}"))?.into_iter().collect();
+        let last = self.newest_verification(name, &keys, &mut Vec::new())?.map(|(number, _)| number);
         self.write_json(&format!("full/{name}/verified-{:06}.json", u64::from(last.unwrap_or(0)) + 1), verification)
     }
 
-    /// Lists the archived binlog segments of `chain`, or of all chains if it is `None`.
-    pub(crate) fn list_segments(&self, chain: Option<&str>) -> Result<Vec<BinlogSegment>> {
-        let keys = self.list_keys(&chain.map_or("logs".into(), |chain| format!("logs/{chain}")))?;
-        Ok(keys
-            .iter()
-            .filter_map(|key| parse_segment_key(key).filter(|segment| segment_object_key(segment) == *key))
-            .collect())
+    /// Lists all backups and segments, from which a `BackupCoverage` is computed.
+    pub(crate) fn inventory_with_segments(&self) -> Result<(BackupInventory, Vec<BinlogSegment>)> {
+        // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
+        let segments = self.list_segments(None)?;
+        Ok((self.inventory()?, segments))
     }
 
-    /// Compresses, optionally encrypts, and stores the output of `write_content`, whose approximate size is
+    /// Lists the authentic binlog segments of `chain`, or of all chains if it is `None`.
+    pub(crate) fn list_segments(&self, chain: Option<&str>) -> Result<Vec<BinlogSegment>> {
+        Ok(self.segment_inventory(chain)?.segments)
+    }
+
+    /// Lists the binlog segments of `chain`, or of all chains if it is `None`, and authenticates their names.
+    pub(crate) fn segment_inventory(&self, chain: Option<&str>) -> Result<SegmentInventory> {
+        let mut inventory = SegmentInventory::default();
+        for key in self.list_keys(&chain.map_or("logs".into(), |chain| format!("logs/{chain}")))? {
+            if !key.trim_end_matches(ENCRYPTED_SUFFIX).ends_with(SEGMENT_SUFFIX) {
+                continue;
+            }
+            match self.parse_authentic_segment_key(&key).filter(|segment| segment_object_key(segment) == key) {
+                Some(segment) => inventory.segments.push(segment),
+                None => inventory.unauthenticated.push(key),
+            }
+        }
+        Ok(inventory)
+    }
+
+    /// Parses the key of a complete or partly written segment. Returns `None` unless the name is authentic.
+    fn parse_authentic_segment_key(&self, key: &str) -> Option<BinlogSegment> {
+        parse_segment_key(key).filter(|segment| {
+            self.access.authentication.verify_name(&segment_key_with_mac(segment, ""), &segment.name_mac)
+        })
+    }
+
+    /// Describes the files that are ignored because they fail authentication. Returns `None` if `keys` is empty.
+    pub(crate) fn describe_unauthenticated(&self, keys: &[String]) -> Option<String> {
+        let first = self.display_path(&keys.first()?.escape_debug().to_string());
+        let files = match keys.len() {
+            1 => format!("{first} is ignored, because it is"),
+            count => format!("{count} files, such as {first}, are ignored, because they are"),
+        };
+        Some(format!("{files} forged, damaged or signed with another authentication key"))
+    }
+
+    /// Stores the output of `write_content` as the segment of `chain` that follows commit `after` and ends with `last`.
+    pub(crate) fn write_segment(
+        &self,
+        chain: &str,
+        after: BinlogCommitId,
+        last: BinlogCommitId,
+        expected_bytes: u64,
+        write_content: impl FnOnce(&mut dyn Write) -> Result<()>,
+    ) -> Result<BinlogSegment> {
+        let encrypted = self.access.encryption.is_encryption_enabled();
+        let mut segment = BinlogSegment { chain: chain.to_owned(), after, last, encrypted, name_mac: String::new() };
+        segment.name_mac = self.access.authentication.sign_name(&segment_key_with_mac(&segment, ""));
+        self.write_object(&segment_object_key(&segment), expected_bytes, write_content)?;
+        Ok(segment)
+    }
+
+    /// Passes a segment's binlog to `read_content`, which gets only authenticated bytes. Fails with
+    /// [`SegmentUnreadable`] if the stored content is at fault.
+    pub(crate) fn read_segment<T>(
+        &self,
+        segment: &BinlogSegment,
+        read_content: impl FnOnce(&mut dyn Read) -> Result<T>,
+    ) -> Result<T> {
+        let unreadable = |reason| SegmentUnreadable { segment: segment.clone(), reason }.into();
+        self.read_authenticated(&segment_object_key(segment), None, unreadable, read_content)
+    }
+
+    /// Compresses, signs, optionally encrypts, and stores the output of `write_content`, whose approximate size is
     /// `expected_bytes`. Returns the size and SHA-256 of the stored object.
     pub(crate) fn write_object(
         &self,
@@ -158,75 +369,136 @@ impl BackupRepository {
     ) -> Result<(u64, String)> {
         let stored = self.storage.create(key, expected_bytes).and_then(|upload| {
             let mut writer = BufWriter::with_capacity(CHUNK_BYTES, HashingStream::new(upload));
-            self.keys.compress_and_encrypt(&mut writer, write_content)?;
+            self.access.encryption.encrypt(&mut writer, |plain| {
+                let mut frames = FrameWriter::new(plain, &self.access.authentication, key);
+                write_content(&mut frames)?;
+                Ok(frames.finish()?)
+            })?;
             let (upload, bytes, digest) = writer.into_inner().map_err(io::IntoInnerError::into_error)?.finish();
             upload.finish().map(|()| (bytes, digest))
         });
-        stored.with_context(|| format!("could not write {self}/{key}"))
+        stored.with_context(|| format!("could not write {}", self.display_path(key)))
     }
 
-    /// Passes the decrypted and decompressed object to `read_content`, which should read it to the end. Fails with
-    /// [`CorruptBackupError`] if `sha256` is given and the stored bytes do not match it.
+    /// Passes the content of an object to `read_content`, which gets only authenticated bytes. Fails with
+    /// [`CorruptBackupError`] if the stored content is at fault, or does not match `sha256`.
     pub(crate) fn read_object(
         &self,
         key: &str,
         sha256: Option<&str>,
         read_content: impl FnOnce(&mut dyn Read) -> Result<()>,
     ) -> Result<()> {
-        let error_context = || format!("could not read {self}/{key}");
-        let mut reader = BufReader::with_capacity(
-            CHUNK_BYTES,
-            HashingStream::new(self.storage.open(key).with_context(error_context)?),
-        );
-        let result = match self.keys.decrypt_and_decompress(&mut reader, key.ends_with(ENCRYPTED_SUFFIX)).transpose() {
-            Some(plain) => plain.and_then(|mut plain| read_content(&mut plain)),
-            None => bail!("{key} is encrypted, and no private key matches. Pass the right key with --identity FILE"),
+        let corrupt = |reason| CorruptBackupError(format!("{key} is damaged or forged: {reason}")).into();
+        self.read_authenticated(key, sha256, corrupt, read_content)
+    }
+
+    /// Tells apart the causes of a failed read: the storage, a missing private key, `read_content` itself, and the
+    /// stored content. Only the last is reported through `content_error`.
+    fn read_authenticated<T>(
+        &self,
+        key: &str,
+        sha256: Option<&str>,
+        content_error: impl FnOnce(String) -> anyhow::Error,
+        read_content: impl FnOnce(&mut dyn Read) -> Result<T>,
+    ) -> Result<T> {
+        let error_context = || format!("could not read {}", self.display_path(key));
+        let download = HashingStream::new(self.storage.open(key).with_context(error_context)?);
+        let mut stored = BufReader::with_capacity(CHUNK_BYTES, download);
+        let decoded = self.decode_object(key, &mut stored, read_content);
+        if let Some(reason) = stored.get_ref().first_error() {
+            return Err(anyhow!("{reason}").context(error_context()));
+        }
+        let value = match decoded {
+            Ok(value) => value,
+            Err(DecodeFailure::Content(reason)) => return Err(content_error(reason)),
+            Err(DecodeFailure::Other(error)) => return Err(error),
         };
-        // If the disk is full, skip the checksum: space must be freed now, not after the rest of the download.
-        let full = |e: &anyhow::Error| e.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::StorageFull);
-        if let Some(written) = sha256.filter(|_| !result.as_ref().is_err_and(full)) {
+        if let Some(expected) = sha256 {
             // The checksum covers the whole object, so read whatever `read_content` left.
-            io::copy(&mut reader, &mut io::sink()).with_context(error_context)?;
-            let (_, _, digest) = reader.into_inner().finish();
-            if digest != written {
-                bail!(CorruptBackupError(format!(
-                    "{key} does not match its recorded checksum: its SHA-256 is {digest}"
-                )));
+            io::copy(&mut stored, &mut io::sink()).with_context(error_context)?;
+            let (_, _, digest) = stored.into_inner().finish();
+            if digest != expected {
+                return Err(content_error(format!("its SHA-256 is {digest}, which is not the recorded checksum")));
             }
         }
-        result.with_context(error_context)
+        Ok(value)
+    }
+
+    fn decode_object<T>(
+        &self,
+        key: &str,
+        stored: &mut dyn Read,
+        read_content: impl FnOnce(&mut dyn Read) -> Result<T>,
+    ) -> Result<T, DecodeFailure> {
+        let plain = if key.ends_with(ENCRYPTED_SUFFIX) {
+            let no_key =
+                || anyhow!("{key} is encrypted, and no private key matches. Pass the right key with --identity FILE");
+            let opened = self.access.encryption.decrypt(stored).map_err(|e| DecodeFailure::Content(e.to_string()))?;
+            opened.ok_or_else(|| DecodeFailure::Other(no_key()))?
+        } else {
+            Box::new(stored)
+        };
+        let mut frames = FrameReader::new(plain, &self.access.authentication, key);
+        let result = read_content(&mut frames);
+        match frames.failure {
+            Some(reason) => Err(DecodeFailure::Content(reason)),
+            None => result.map_err(DecodeFailure::Other),
+        }
     }
 
     /// Deletes all files of a complete or partial backup, starting with its manifest.
     pub(crate) fn remove_backup(&self, name: &str) -> Result<()> {
+        self.inventory_for_writing()?;
         let mut keys = self.list_keys(&format!("full/{name}"))?;
-        keys.sort_by_key(|key| *key != manifest_key(name));
-        keys.iter()
-            .try_for_each(|key| self.storage.remove(key))
+        // On a share, the directory could be a symbolic link to the member's data.
+        keys.retain(|key| backup_name_of_key(key) == Some(name));
+        let (manifest, others): (Vec<&str>, Vec<&str>) =
+            keys.iter().map(String::as_str).partition(|key| *key == manifest_key(name));
+        // If the manifest cannot be deleted, the backup stays listed and so must stay complete.
+        self.storage
+            .remove_all(&manifest)
+            .and_then(|()| self.storage.remove_all(&others))
             .with_context(|| format!("could not remove {name} from {self}"))
     }
 
     /// Deletes the binlog segments that no backup needs, including partly written ones. Deletes nothing while any
-    /// backup is unreadable, because its needs are unknown.
+    /// backup is unreadable or fails authentication, because its needs are unknown.
     pub(crate) fn prune_binlogs(&self) -> Result<()> {
         // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
-        let (keys, inventory) = (self.list_keys("logs")?, self.inventory()?);
-        if !inventory.unreadable.is_empty() {
+        let (keys, inventory) = (self.list_keys("logs")?, self.inventory_for_writing()?);
+        if !inventory.unreadable.is_empty() || inventory.unauthenticated.iter().any(|key| key.ends_with(MANIFEST_FILE))
+        {
             return Ok(());
         }
-        let mut unneeded_keys = keys.iter().filter(|key| {
-            parse_segment_key(key).is_some_and(|segment| is_segment_expired(&inventory.backups, &segment))
+        let backups = [inventory.backups, inventory.foreign].concat();
+        let unneeded_keys = keys.iter().map(String::as_str).filter(|key| {
+            self.parse_authentic_segment_key(key).is_some_and(|segment| is_segment_expired(&backups, &segment))
         });
-        unneeded_keys
-            .try_for_each(|key| self.storage.remove(key))
+        self.storage
+            .remove_all(&unneeded_keys.collect::<Vec<_>>())
             .with_context(|| format!("could not remove old binlogs from {self}"))
     }
 }
 
+enum DecodeFailure {
+    /// The stored bytes cannot be decrypted or are not authentic.
+    Content(String),
+    Other(anyhow::Error),
+}
+
 const ENCRYPTED_SUFFIX: &str = ".age";
+const SEGMENT_SUFFIX: &str = ".binlog.zst";
+const MANIFEST_FILE: &str = "backup.json";
+
+/// Returns the backup to which a complete or partly written file belongs; `None` for an unrecognized file.
+fn backup_name_of_key(key: &str) -> Option<&str> {
+    let (name, file) = key.strip_prefix("full/")?.split_once('/')?;
+    let is_recognized = [MANIFEST_FILE, "data.mbstream.zst", "verified-"].iter().any(|start| file.starts_with(start));
+    (is_recognized && !file.contains('/')).then_some(name)
+}
 
 fn manifest_key(name: &str) -> String {
-    format!("full/{name}/backup.json")
+    format!("full/{name}/{MANIFEST_FILE}")
 }
 
 fn parse_verification_number(name: &str, key: &str) -> Option<u32> {
@@ -241,10 +513,15 @@ pub(crate) fn data_object_key_from_manifest(backup: &BackupManifest) -> String {
     data_object_key(&backup.name, !backup.recipients.is_empty())
 }
 
-pub(crate) fn segment_object_key(BinlogSegment { chain, after, last, encrypted }: &BinlogSegment) -> String {
+pub(crate) fn segment_object_key(segment: &BinlogSegment) -> String {
+    segment_key_with_mac(segment, &segment.name_mac)
+}
+
+/// The MAC in a segment's name is computed over this key with an empty `mac`.
+fn segment_key_with_mac(BinlogSegment { chain, after, last, encrypted, .. }: &BinlogSegment, mac: &str) -> String {
     let commit = |commit: &BinlogCommitId| format!("{:012}-{}", commit.seqno, commit.time.0 / 1000);
     format!(
-        "logs/{chain}/{}-{}.binlog.zst{}",
+        "logs/{chain}/{}-{}-{mac}{SEGMENT_SUFFIX}{}",
         commit(after),
         commit(last),
         if *encrypted { ENCRYPTED_SUFFIX } else { "" }
@@ -253,13 +530,16 @@ pub(crate) fn segment_object_key(BinlogSegment { chain, after, last, encrypted }
 
 fn parse_segment_key(key: &str) -> Option<BinlogSegment> {
     let (chain, file) = key.strip_prefix("logs/")?.split_once('/')?;
-    let mut numbers = file.split_once(".binlog.zst")?.0.split('-').map(|field| field.parse::<u64>().ok());
+    let (stem, extensions) = file.split_once(SEGMENT_SUFFIX)?;
+    let (commits, mac) = stem.rsplit_once('-')?;
+    let mut numbers = commits.split('-').map(|field| field.parse::<u64>().ok());
     let mut commit =
         || Some(BinlogCommitId { seqno: numbers.next()??, time: Timestamp(numbers.next()??.checked_mul(1000)?) });
     Some(BinlogSegment {
         chain: chain.to_owned(),
         after: commit()?,
         last: commit()?,
-        encrypted: key.ends_with(ENCRYPTED_SUFFIX),
+        encrypted: extensions.starts_with(ENCRYPTED_SUFFIX),
+        name_mac: mac.to_owned(),
     })
 }

@@ -9,6 +9,11 @@
     properties:
       schedule: 0 2 * * *
       verify_schedule: 0 5 * * *
+      authentication:
+        key: ((backup_authentication_key))
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value: {name: verify, release: mariadb-galera, properties: {}}
+- type: replace
+  path: /variables/-
+  value: {name: backup_authentication_key, type: password}

@@ -15,6 +15,8 @@ module Rendering
 
   # Properties of pxc-release that the mariadb job declares only to reject them.
   REJECTED_PROPERTIES = %w[engine_config tls.galera].freeze
+  # The backup job's only required property.
+  BACKUP_KEY = { 'authentication' => { 'key' => 'k' * 20 } }.freeze
   JOBS = Hash.new { |jobs, name| jobs[name] = JobTemplates::Job.new(RELEASE_DIR, name) }
 
   def job(name) = JOBS[name]

@@ -8,55 +8,187 @@ use age::secrecy::ExposeSecret;
 use proptest::prelude::*;
 
 use super::*;
+use crate::authentication::tests::keys;
 use crate::rules::tests::{manifest, segment, stored_backups};
 use crate::storage::DirectoryStorage;
 
-fn repository_in(root: &Path, keys: EncryptionKeys) -> BackupRepository {
+/// Returns unencrypted access for the cluster of [`manifest`], with the authentication keys named by `letters`.
+pub(crate) fn access(letters: &str) -> RepositoryAccess {
+    RepositoryAccess {
+        encryption: EncryptionKeys::new(&[], None).unwrap(),
+        authentication: keys(letters),
+        cluster: Some(manifest(1).cluster),
+        claims_ownership: false,
+    }
+}
+
+pub(crate) fn repository_in(root: &Path, access: RepositoryAccess) -> BackupRepository {
     let storage = DirectoryStorage {
         root: root.into(),
         mount_point: None,
         member_dir: "/proc".into(),
         timeout: Duration::from_secs(120),
     };
-    BackupRepository::new(Arc::new(storage), keys)
+    BackupRepository::new(Arc::new(storage), access)
 }
 
 fn put_object(repository: &BackupRepository, key: &str) -> String {
     repository.write_object(key, 0, |writer| Ok(writer.write_all(b"rows")?)).unwrap().1
 }
 
+fn put_backup(repository: &BackupRepository, manifest: &BackupManifest) -> Result<()> {
+    put_object(repository, &data_object_key_from_manifest(manifest));
+    repository.write_manifest(manifest)
+}
+
+fn put_segment(repository: &BackupRepository, range: (u64, u64)) -> BinlogSegment {
+    let BinlogSegment { chain, after, last, .. } = segment(range);
+    repository.write_segment(&chain, after, last, 0, |writer| Ok(writer.write_all(b"rows")?)).unwrap()
+}
+
+fn names(backups: &[StoredBackup]) -> Vec<&str> {
+    backups.iter().map(|stored| stored.manifest.name.as_str()).collect()
+}
+
 #[test]
 fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
     let dir = tempfile::tempdir().unwrap();
-    let repository = repository_in(dir.path(), EncryptionKeys::new(&[], None).unwrap());
+    let repository = repository_in(dir.path(), access("a"));
     repository.write_object(&data_object_key("1", false), 0, |_| bail!("the server died")).unwrap_err();
     for n in [2, 3, 9, 10] {
         put_object(&repository, &data_object_key_from_manifest(&manifest(n)));
     }
-    fs::write(dir.path().join(manifest_key("3")), "{").unwrap();
+    repository.write_json(&manifest_key("3"), &serde_json::json!({ "format": "unknown" })).unwrap();
     [4, 9, 10].into_iter().for_each(|n| repository.write_manifest(&manifest(n)).unwrap());
     stored_backups("9* 9!")
         .iter()
         .for_each(|item| repository.record_verification("9", item.verification.as_ref().unwrap()).unwrap());
-    let BackupInventory { backups: complete, unfinished, unreadable } = repository.inventory().unwrap();
+    let BackupInventory { backups: complete, unfinished, unreadable, .. } = repository.inventory().unwrap();
     assert_eq!(
         (complete, unfinished.join(" "), unreadable.join(" ")),
         (stored_backups("9! 10"), "2".into(), "3 4".into())
     );
 
-    [(3, 9), (9, 10)].into_iter().for_each(|item| drop(put_object(&repository, &segment_object_key(&segment(item)))));
+    let [_, needed] = [(3, 9), (9, 10)].map(|range| put_segment(&repository, range));
     repository.prune_binlogs().unwrap();
     assert_eq!(repository.list_segments(None).unwrap().len(), 2, "unreadable backups may need any segment");
     unreadable.iter().for_each(|name| repository.remove_backup(name).unwrap());
     repository.prune_binlogs().unwrap();
-    assert_eq!(repository.list_segments(None).unwrap(), [segment((9, 10))]);
+    assert_eq!(repository.list_segments(None).unwrap(), [needed]);
+}
+
+#[test]
+fn files_of_an_unknown_key_are_reported_and_never_pruned() {
+    let dir = tempfile::tempdir().unwrap();
+    let [old, new, both] = ["a", "b", "ba"].map(|letters| repository_in(dir.path(), access(letters)));
+    put_backup(&old, &manifest(3)).unwrap();
+    let old_segment = put_segment(&old, (3, 4));
+    put_backup(&new, &manifest(9)).unwrap();
+    let expired = put_segment(&new, (4, 9));
+    let inventory = new.inventory().unwrap();
+    assert_eq!((names(&inventory.backups), &inventory.unauthenticated), (vec!["9"], &vec![manifest_key("3")]));
+    assert_eq!(names(&both.inventory().unwrap().backups), ["3", "9"]);
+    assert_eq!(inventory.next_sequence_number(Timestamp(5_000)), 10);
+    assert_eq!(inventory.next_sequence_number(Timestamp(50_000)), 50);
+
+    new.prune_binlogs().unwrap();
+    assert_eq!(new.list_segments(None).unwrap(), [expired], "backup 3 may need any segment");
+    new.remove_backup("3").unwrap();
+    new.prune_binlogs().unwrap();
+    let SegmentInventory { segments, unauthenticated } = new.segment_inventory(None).unwrap();
+    assert_eq!((segments, unauthenticated), (vec![], vec![segment_object_key(&old_segment)]));
+}
+
+#[test]
+fn copied_verification_record_neither_counts_nor_hides_later_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let repository = repository_in(dir.path(), access("a"));
+    let record = |text| stored_backups(text).remove(0).verification.unwrap();
+    put_backup(&repository, &manifest(9)).unwrap();
+    repository.record_verification("9", &record("9*")).unwrap();
+    let copy = "full/9/verified-4294967295.json";
+    fs::copy(dir.path().join("full/9/verified-000001.json"), dir.path().join(copy)).unwrap();
+    repository.record_verification("9", &record("9!")).unwrap();
+    let inventory = repository.inventory().unwrap();
+    assert_eq!((inventory.backups, inventory.unauthenticated), (stored_backups("9!"), vec![copy.to_owned()]));
+}
+
+#[test]
+fn renamed_or_swapped_segment_is_not_used() {
+    let dir = tempfile::tempdir().unwrap();
+    let repository = repository_in(dir.path(), access("a"));
+    let path = |segment: &BinlogSegment| dir.path().join(segment_object_key(segment));
+    let [first, second] = [(3, 4), (4, 5)].map(|range| put_segment(&repository, range));
+    fs::copy(path(&first), path(&BinlogSegment { last: second.last, ..first.clone() })).unwrap();
+    fs::copy(path(&first), path(&BinlogSegment { encrypted: true, ..first.clone() })).unwrap();
+    let listed = repository.segment_inventory(None).unwrap();
+    assert_eq!((listed.segments.len(), listed.unauthenticated.len()), (2, 2));
+
+    let read = |segment| {
+        let text = repository.read_segment(segment, |reader| Ok(io::read_to_string(reader)?));
+        text.map_err(|e| e.is::<SegmentUnreadable>())
+    };
+    fs::copy(path(&first), path(&second)).unwrap();
+    assert_eq!([read(&first), read(&second)], [Ok("rows".into()), Err(true)]);
+    let consumer_error = repository.read_segment(&first, |_| Err::<(), _>(anyhow!("the disk is full")));
+    assert!(!consumer_error.unwrap_err().is::<SegmentUnreadable>());
+    // A directory can be opened but not read, like a download that breaks.
+    fs::remove_file(path(&second)).and_then(|()| fs::create_dir(path(&second))).unwrap();
+    assert_eq!(read(&second), Err(false));
+}
+
+#[test]
+fn only_the_cluster_of_the_newest_backup_changes_the_repository() {
+    let dir = tempfile::tempdir().unwrap();
+    let as_cluster = |cluster: Option<&str>, claims_ownership| {
+        repository_in(
+            dir.path(),
+            RepositoryAccess { cluster: cluster.map(Into::into), claims_ownership, ..access("a") },
+        )
+    };
+    let backup_of = |cluster: &str, n| BackupManifest { cluster: cluster.into(), ..manifest(n) };
+    let [shop, wiki, reader] = [Some("shop"), Some("wiki"), None].map(|cluster| as_cluster(cluster, false));
+    put_backup(&shop, &backup_of("shop", 3)).unwrap();
+    let needed_by_shop = put_segment(&shop, (3, 4));
+    for refused in [put_backup(&wiki, &backup_of("wiki", 9)), wiki.remove_backup("3"), wiki.prune_binlogs()] {
+        assert!(refused.unwrap_err().is::<ForeignRepository>());
+    }
+    assert!(wiki.inventory().unwrap().backups.is_empty());
+
+    put_backup(&as_cluster(Some("wiki"), true), &backup_of("wiki", 9)).unwrap();
+    assert!(shop.prune_binlogs().unwrap_err().is::<ForeignRepository>());
+    wiki.prune_binlogs().unwrap();
+    assert_eq!(shop.list_segments(None).unwrap(), [needed_by_shop]);
+    for (repository, name) in [(shop, "3"), (wiki, "9"), (reader, "9")] {
+        assert_eq!(names(&repository.inventory().unwrap().backups), [name]);
+    }
+}
+
+#[test]
+fn link_to_other_files_is_not_treated_as_an_unfinished_backup() {
+    let (dir, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let repository = repository_in(dir.path(), access("a"));
+    put_backup(&repository, &manifest(9)).unwrap();
+    fs::write(data.path().join("ibdata1"), "").unwrap();
+    std::os::unix::fs::symlink(data.path(), dir.path().join("full/3")).unwrap();
+    assert!(repository.inventory().unwrap().unfinished.is_empty());
+    repository.remove_backup("3").unwrap();
+    assert!(data.path().join("ibdata1").exists());
+}
+
+#[test]
+fn location_with_a_space_is_not_wrapped() {
+    let repository = repository_in(Path::new("/my backups"), access("a"));
+    let wrapped = protocol::terminal_text::wrap_indented("", &format!("{} {repository}.", "x".repeat(74)));
+    assert!(wrapped.contains("/my backups"), "{wrapped}");
 }
 
 #[test]
 fn wrong_key_is_not_corruption_but_a_changed_byte_is() {
     let (dir, key, private) = (tempfile::tempdir().unwrap(), data_object_key("1", true), age::pq::Identity::generate());
     let with = |identity| {
-        repository_in(dir.path(), EncryptionKeys::new(&[private.to_public().to_string()], identity).unwrap())
+        let encryption = EncryptionKeys::new(&[private.to_public().to_string()], identity).unwrap();
+        repository_in(dir.path(), RepositoryAccess { encryption, ..access("a") })
     };
     let (sum, secret) = (put_object(&with(None), &key), private.to_string());
     let fetch = |identity| {

@@ -36,6 +36,8 @@ pub struct BinlogSegment {
     /// The last commit in the segment.
     pub last: BinlogCommitId,
     pub encrypted: bool,
+    /// The MAC that authenticates the other fields in the segment's file name, in hex.
+    pub name_mac: String,
 }
 
 /// Returns the last commit of the oldest backup in `chain`. No restore needs binlogs from before that commit.

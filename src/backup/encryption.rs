@@ -1,13 +1,15 @@
-//! Compresses stored data with zstd, and encrypts it with age if keys are configured. `age -d | zstd -d` decodes it.
+//! Encrypts stored data with age, if keys are configured.
 
-use std::io::{BufRead, Read, Write};
+use std::io::{Cursor, Read, Write};
 use std::sync::Arc;
 
 use age::{DecryptError, Decryptor, Encryptor, Identity, Recipient, pq, x25519};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
-/// A zstd compression level that is fast enough to keep up with most disks.
-const ZSTD_LEVEL: i32 = 3;
+/// Maximum size of an age header. The header is parsed in memory, before anything can be authenticated.
+const MAX_HEADER_BYTES: u64 = 256 << 10;
+/// The start of the last line of an age header.
+const HEADER_END: &[u8] = b"\n--- ";
 
 /// The age public keys (recipients) used to encrypt backups, and the private keys (identities) used to decrypt them.
 #[derive(Clone)]
@@ -45,45 +47,32 @@ impl EncryptionKeys {
         !self.recipients.is_empty()
     }
 
-    /// Compresses the output of `write_content` into `writer`, and encrypts it if any recipients are configured.
-    pub(crate) fn compress_and_encrypt<T>(
+    /// Passes the output of `write_content` to `writer`, encrypted if any recipients are configured.
+    pub(crate) fn encrypt(
         &self,
         writer: &mut dyn Write,
-        write_content: impl FnOnce(&mut dyn Write) -> Result<T>,
-    ) -> Result<T> {
+        write_content: impl FnOnce(&mut dyn Write) -> Result<()>,
+    ) -> Result<()> {
         if !self.is_encryption_enabled() {
-            return compress(writer, write_content);
+            return write_content(writer);
         }
         let mut encryptor =
             Encryptor::with_recipients(self.recipients.iter().map(|key| &**key as _))?.wrap_output(writer)?;
-        let result = compress(&mut encryptor, write_content)?;
+        write_content(&mut encryptor)?;
         encryptor.finish()?;
-        Ok(result)
+        Ok(())
     }
 
-    /// Returns a reader of the original data, or `None` if no private key matches. The data's integrity is confirmed
-    /// only once it has been read to the end.
-    pub(crate) fn decrypt_and_decompress<'a>(
-        &self,
-        reader: &'a mut dyn BufRead,
-        encrypted: bool,
-    ) -> Result<Option<Box<dyn Read + 'a>>> {
-        if !encrypted {
-            return Ok(Some(Box::new(zstd::Decoder::with_buffer(reader)?)));
-        }
-        match Decryptor::new_buffered(reader)?.decrypt(self.identities.iter().map(|key| &**key as _)) {
+    /// Returns a reader of the decrypted data, or `None` if no private key matches. Decryption does not authenticate
+    /// the data, because anyone can encrypt to a public key.
+    pub(crate) fn decrypt<'a>(&self, reader: &'a mut dyn Read) -> Result<Option<Box<dyn Read + 'a>>> {
+        let mut start = Vec::new();
+        (&mut *reader).take(MAX_HEADER_BYTES).read_to_end(&mut start)?;
+        ensure!(start.windows(HEADER_END.len()).any(|bytes| bytes == HEADER_END), "it has no age header");
+        let decryptor = Decryptor::new(Cursor::new(start).chain(reader))?;
+        match decryptor.decrypt(self.identities.iter().map(|key| &**key as _)) {
             Err(DecryptError::NoMatchingKeys) => Ok(None),
-            opened => Ok(Some(Box::new(zstd::Decoder::new(opened?)?))),
+            opened => Ok(Some(Box::new(opened?))),
         }
     }
-}
-
-fn compress<T>(writer: &mut dyn Write, write_content: impl FnOnce(&mut dyn Write) -> Result<T>) -> Result<T> {
-    let mut encoder = zstd::Encoder::new(writer, ZSTD_LEVEL)?;
-    encoder.include_checksum(true)?;
-    // Compress on a separate thread while this one reads, encrypts and writes.
-    encoder.multithread(1)?;
-    let result = write_content(&mut encoder)?;
-    encoder.finish()?;
-    Ok(result)
 }

@@ -16,6 +16,13 @@ pub const STATUS_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// Age of the status file at which the backup daemon is assumed to have exited.
 const STALE_AFTER_SECS: u64 = 10;
 const STATUS_FILE_NAME: &str = "backups.json";
+/// The BOSH agent creates this link when it installs the job, and deletes it when the job is removed from the VM.
+const BACKUP_JOB_LINK: &str = "/var/vcap/jobs/backup";
+
+/// Returns whether the `backup` job is deployed on this VM, even if it is stopped.
+pub fn is_backup_job_deployed() -> bool {
+    fs::symlink_metadata(BACKUP_JOB_LINK).is_ok()
+}
 
 /// Writes the backup status and the current uptime to the member's run directory.
 pub fn write_backup_status(run_dir: &Path, status: &MemberBackupStatus) -> Result<()> {

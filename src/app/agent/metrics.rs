@@ -12,8 +12,10 @@ use axum::routing::get;
 use diagnostics::forecast::FailureForecast;
 use diagnostics::status_page::overview::is_writer;
 use galera::global_status::GlobalStatus;
+use galera::timestamp::Timestamp;
 use host::agent_api::routes;
 use protocol::backup::cluster_status::ClusterBackupStatus;
+use protocol::backup::member_status::BackupTask;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::MemberHealth;
 use protocol::types::observation::{HostStatus, Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
@@ -68,6 +70,8 @@ fn write_observation_metrics(writer: &mut MetricsWriter, observation: &Observati
     write_host_metrics(writer, &observation.host);
     if let Some(status) = ClusterBackupStatus::from_observations(std::iter::once(observation)) {
         write_backup_metrics(writer, &status);
+    } else if observation.host.is_backup_job_stopped() {
+        writer.write(catalog::BACKUP_JOB_RUNNING, false);
     }
 }
 
@@ -173,11 +177,20 @@ fn write_host_metrics(writer: &mut MetricsWriter, host: &HostStatus) {
 }
 
 fn write_backup_metrics(writer: &mut MetricsWriter, status: &ClusterBackupStatus) {
+    writer.write(catalog::BACKUP_JOB_RUNNING, true);
+    if let Some(window) = status.recovery_window() {
+        let unix_secs = |time: Timestamp| time.0 / 1000;
+        writer.write(catalog::BACKUP_WINDOW_START, unix_secs(window.from) as f64);
+        writer.write(catalog::BACKUP_WINDOW_END, unix_secs(window.to) as f64);
+        writer.write_if_known(catalog::BACKUP_WINDOW_VERIFIED, window.verified_to.map(unix_secs));
+        writer.write(catalog::BACKUP_WINDOW_BROKEN, !window.breaks.is_empty());
+    }
     let newest_age_secs = status.newest_matching(|_| true).map(|(_, backup)| backup.age_secs);
     writer.write_if_known(catalog::BACKUP_AGE_SECONDS, newest_age_secs);
-    writer.write_if_known(catalog::BACKUP_VERIFIED_AGE_SECONDS, status.verified_backup_age_secs());
     writer.write(catalog::BACKUP_VERIFIED, status.has_recent_verified_backup());
-    writer.write(catalog::BACKUP_FAILING, status.members.iter().any(|(_, member)| !member.failures.is_empty()));
+    // A failed cleanup leaves the backups usable, and must not suppress the alerts that defer to this metric.
+    let mut failures = status.members.iter().flat_map(|(_, member)| &member.failures);
+    writer.write(catalog::BACKUP_FAILING, failures.any(|failure| failure.task != BackupTask::Prune));
     writer.write_if_known(catalog::BACKUP_BINLOG_ARCHIVE_AGE_SECONDS, status.archive_age_secs());
     if status.primary_position.is_some() {
         writer.write(catalog::BACKUP_BINLOG_ARCHIVE_BEHIND, status.archive_age_secs_if_overdue().is_some());

@@ -129,10 +129,20 @@ metrics! {
 metrics! {
     /// Status of the `backup` job on a member's VM.
     BACKUP_METRICS:
+    BACKUP_JOB_RUNNING = gauge "mariadb_galera_backup_job_running" []
+        "1 if the backup job is running on this member, or 0 if it is deployed but stopped.";
+    BACKUP_WINDOW_START = gauge "mariadb_galera_backup_recovery_window_start_timestamp_seconds" []
+        "Earliest time that the cluster can be restored to, as a Unix timestamp.";
+    BACKUP_WINDOW_END = gauge "mariadb_galera_backup_recovery_window_end_timestamp_seconds" []
+        "Time of the last commit that can be restored, as a Unix timestamp. It does not advance while nothing is \
+         committed.";
+    BACKUP_WINDOW_VERIFIED = gauge "mariadb_galera_backup_recovery_window_verified_timestamp_seconds" []
+        "Latest time in the recovery window that test restores have reached, as a Unix timestamp. Absent if no backup \
+         in the window is verified.";
+    BACKUP_WINDOW_BROKEN = gauge "mariadb_galera_backup_recovery_window_broken" []
+        "1 if recent commits cannot be restored because archived binlogs are missing or unusable, otherwise 0.";
     BACKUP_AGE_SECONDS = gauge "mariadb_galera_backup_age_seconds" []
         "Age of the newest backup that this member can list, in seconds.";
-    BACKUP_VERIFIED_AGE_SECONDS = gauge "mariadb_galera_backup_verified_age_seconds" []
-        "Age of the newest verified backup that this member can list, in seconds.";
     BACKUP_VERIFIED = gauge "mariadb_galera_backup_verified" []
         "1 if the newest verified backup is within the age limit set by the verified_within property, otherwise 0.";
     BACKUP_FAILING = gauge "mariadb_galera_backup_failing" []

@@ -28,8 +28,9 @@ Each agent polls all members every 10 seconds and exports its own view of the cl
 [cluster diagnosis codes](../troubleshooting/codes/README.md), [member codes](../troubleshooting/member-codes.md) and
 [warnings](../troubleshooting/warnings.md).";
 const BACKUP_INTRODUCTION: &str = "\
-The agent exports these metrics if the `backup` job runs on its VM.
-To get the age of the cluster's newest backup, use the lowest value that any member reports.";
+The agent exports these metrics if the `backup` job is deployed on its VM. While the job is stopped, the agent exports
+only `mariadb_galera_backup_job_running`. Each member reports the repository as that member last listed it.
+For the whole cluster, use the lowest age and the highest timestamps that any member reports.";
 const HOST_INTRODUCTION: &str = "Each agent monitors the disks and TLS certificates on its own VM.";
 const ARBITRATOR_INTRODUCTION: &str =
     "An arbitrator serves its metrics on the same port and with the same password as an agent.";

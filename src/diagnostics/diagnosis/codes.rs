@@ -217,6 +217,16 @@ pub enum WarningCode {
     BackupFailing,
     /// Binlog archiving is overdue, so a point-in-time restore would miss recent commits.
     BinlogArchivingBehind,
+    /// The `backup` job is deployed on a member but is not running.
+    BackupJobStopped,
+    /// Archived binlogs cannot be restored, for example because a segment is missing or a transaction fails to replay.
+    RecoveryWindowBroken,
+    /// The newest verified backup cannot restore some tables, which were already unreadable in the cluster.
+    BackupHasBrokenTables,
+    /// Deleting expired backups or binlogs failed, so the repository keeps growing.
+    BackupCleanupFailing,
+    /// Backups are stored on the members' own disks, so they are lost together with the data.
+    BackupsOnLocalDisk,
     /// `pc.ignore_sb` is enabled, so both sides of a network partition would keep accepting writes.
     PcIgnoreSbSet,
     /// `pc.ignore_quorum` is enabled, so both sides of a network partition would keep accepting writes.

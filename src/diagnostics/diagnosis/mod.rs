@@ -11,13 +11,14 @@
 //! | `cluster_finding`, `member_finding`, `warning`, `evidence` | Findings and their messages |
 //! | `cluster_snapshot` | Facts derived from all observations |
 //! | `member_rules`, `cluster_rules`, `no_primary_rules` | Rules that choose the findings |
-//! | `warning_rules`, `risk_rules` | Rules that raise warnings |
+//! | `warning_rules`, `risk_rules`, `backup_rules` | Rules that raise warnings |
 //! | `health_class` | Severity and exit code |
 //! | [`advice`], `maintenance` | Operator advice, and how maintenance mode changes it |
 //! | `condition_age`, `second_poll` | Age of a state, and confirmation by a second poll |
 //! | `json` | JSON form of a diagnosis |
 
 pub mod advice;
+mod backup_rules;
 mod cluster_finding;
 mod cluster_rules;
 mod cluster_snapshot;

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use protocol::backup::member_status::{BackupTaskFailure, BinlogArchiveState};
+use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::shell_commands::{REJOIN_COMMAND, errand_command};
 use protocol::types::disk_usage::DiskSpace;
@@ -111,6 +112,14 @@ pub enum ClusterWarning {
     BackupFailing(Vec<(String, BackupTaskFailure)>),
     /// Seconds since binlogs were last archived, and each member's archiver state.
     BinlogArchivingBehind(u64, Vec<(String, BinlogArchiveState)>),
+    BackupJobStopped(Vec<String>),
+    RecoveryWindowBroken(RecoveryWindow),
+    BackupHasBrokenTables {
+        backup: String,
+        tables: Vec<String>,
+    },
+    BackupCleanupFailing(Vec<(String, BackupTaskFailure)>),
+    BackupsOnLocalDisk,
     EvictedMembers,
     GcacheTooSmallForIst(Vec<String>),
     SafeToBootstrapSuspicious(String),
@@ -201,6 +210,11 @@ impl ClusterWarning {
             ClusterWarning::NoVerifiedBackup(..) => WarningCode::NoVerifiedBackup,
             ClusterWarning::BackupFailing(..) => WarningCode::BackupFailing,
             ClusterWarning::BinlogArchivingBehind(..) => WarningCode::BinlogArchivingBehind,
+            ClusterWarning::BackupJobStopped(_) => WarningCode::BackupJobStopped,
+            ClusterWarning::RecoveryWindowBroken(_) => WarningCode::RecoveryWindowBroken,
+            ClusterWarning::BackupHasBrokenTables { .. } => WarningCode::BackupHasBrokenTables,
+            ClusterWarning::BackupCleanupFailing(_) => WarningCode::BackupCleanupFailing,
+            ClusterWarning::BackupsOnLocalDisk => WarningCode::BackupsOnLocalDisk,
             ClusterWarning::EvictedMembers => WarningCode::EvictedMembers,
             ClusterWarning::GcacheTooSmallForIst(_) => WarningCode::GcacheTooSmallForIst,
             ClusterWarning::SafeToBootstrapSuspicious(_) => WarningCode::SafeToBootstrapSuspicious,
@@ -419,7 +433,9 @@ impl fmt::Display for ClusterWarning {
                 let [backup, verify] = ["backup", "verify"].map(|errand| errand_command(errand, member));
                 write!(f, ". If no schedule is configured, run `{backup}`, then `{verify}`")
             }
-            ClusterWarning::BackupFailing(items) => f.write_str(&format_grouped_by_message(items)),
+            ClusterWarning::BackupFailing(items) | ClusterWarning::BackupCleanupFailing(items) => {
+                f.write_str(&format_grouped_by_message(items))
+            }
             ClusterWarning::BinlogArchivingBehind(seconds, items) => {
                 write!(
                     f,
@@ -428,6 +444,24 @@ impl fmt::Display for ClusterWarning {
                     format_grouped_by_message(items)
                 )
             }
+            ClusterWarning::BackupJobStopped(members) => {
+                write!(f, "the backup job is not running on {}: run `monit start backup` there", format_names(members))
+            }
+            ClusterWarning::RecoveryWindowBroken(window) => write!(
+                f,
+                "commits after {} UTC cannot be restored until a new backup is taken: {}",
+                window.to,
+                join_formatted(&window.breaks, ToString::to_string)
+            ),
+            ClusterWarning::BackupHasBrokenTables { backup, tables } => write!(
+                f,
+                "backup {backup} is verified, except for tables that were already unreadable in the cluster: {}. \
+                 Repair or drop them",
+                format_first_names(tables)
+            ),
+            ClusterWarning::BackupsOnLocalDisk => f.write_str(
+                "backups are stored on the members' own disks, and are lost with them. Use object storage or a share",
+            ),
             ClusterWarning::EvictedMembers => {
                 f.write_str("members were evicted; after an outage such a cluster can fail to form a primary component")
             }
@@ -468,6 +502,15 @@ impl fmt::Display for ClusterWarning {
 
 fn join_formatted<T>(items: &[T], format_item: impl Fn(&T) -> String) -> String {
     items.iter().map(format_item).collect::<Vec<_>>().join("; ")
+}
+
+/// Lists the first few names, and counts the rest.
+fn format_first_names(names: &[String]) -> String {
+    const MAX_LISTED: usize = 5;
+    match names.split_at_checked(MAX_LISTED) {
+        Some((listed, rest)) if !rest.is_empty() => format!("{} and {} more", listed.join(", "), rest.len()),
+        _ => names.join(", "),
+    }
 }
 
 /// Formats `(member, message)` pairs, listing members with an identical message together.

@@ -1,4 +1,4 @@
-//! Rules that raise warnings about the topology, VMs, servers, network, Galera settings and backups.
+//! Rules that raise warnings about the topology, VMs, servers, network and Galera settings.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,7 +6,6 @@ use std::time::Duration;
 use galera::log_markers::LogMarkerKind;
 use galera::position::ComparablePositions;
 use galera::timestamp::Timestamp;
-use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::format::group_by_key;
 use protocol::rules::schema_comparison;
 use protocol::types::arbitrator::ArbitratorPollResult;
@@ -21,7 +20,7 @@ use super::cluster_snapshot::{
 };
 use super::codes::{ClusterCode, MemberCode};
 use super::warning::{AbsentArbitrator, ClusterWarning};
-use super::{maintenance, risk_rules};
+use super::{backup_rules, maintenance, risk_rules};
 
 pub(super) fn collect_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<ClusterWarning> {
     [
@@ -30,7 +29,7 @@ pub(super) fn collect_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCod
         server_warnings(snapshot),
         network_warnings(snapshot, diagnosis),
         galera_warnings(snapshot),
-        backup_warnings(snapshot),
+        backup_rules::backup_warnings(snapshot),
         maintenance::maintenance_warnings(snapshot),
         risk_rules::risk_warnings(snapshot),
     ]
@@ -275,34 +274,6 @@ fn galera_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
             .map(ClusterWarning::SafeToBootstrapSuspicious),
     );
     warnings
-}
-
-/// Returns backup warnings. Empty if no member runs the `backup` job, since another tool may take the backups.
-fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
-    let Some(status) = ClusterBackupStatus::from_observations(snapshot.observations.iter().copied()) else {
-        return Vec::new();
-    };
-    let statuses = || status.members.iter().map(|(name, entry)| ((*name).to_owned(), *entry));
-    let failures: Vec<_> =
-        statuses().filter_map(|(name, entry)| Some((name, entry.failures.first()?.clone()))).collect();
-    let archiving = statuses().map(|(name, entry)| (name, entry.archive_state.clone())).collect();
-    let unknown =
-        snapshot.primary_component().and_then(|primary| status.newest_backup_with_unknown_state_uuid(&primary.epochs));
-    let ahead =
-        || status.backup_ahead_of_cluster().map(|entry| ClusterWarning::BackupOfUnknownDataAhead(entry.name.clone()));
-    // The last healthy member is the usual backup source.
-    let errand_member = statuses()
-        .map(|(name, _)| name)
-        .max_by_key(|name| super::is_member_healthy(&snapshot.member_diagnoses, name))
-        .unwrap_or_default();
-    let warnings = [
-        unknown.map(|entry| ClusterWarning::BackupOfUnknownData(entry.name.clone())).or_else(ahead),
-        (!status.has_recent_verified_backup())
-            .then(|| ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs(), errand_member)),
-        (!failures.is_empty()).then_some(ClusterWarning::BackupFailing(failures)),
-        status.archive_age_secs_if_overdue().map(|seconds| ClusterWarning::BinlogArchivingBehind(seconds, archiving)),
-    ];
-    warnings.into_iter().flatten().collect()
 }
 
 /// Returns true if a stopped member's `safe_to_bootstrap: 1` cannot be trusted. Galera leaves the flag set in a zeroed

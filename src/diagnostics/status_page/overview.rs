@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
+use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::switchover::{ProxyStatus, SwitchoverRefused, agreed_writer_index};
@@ -16,7 +17,7 @@ use protocol::types::observation::{Observation, PeerStatus};
 use serde::Serialize;
 
 use super::StatusPage;
-use crate::backup_summary::render_backup_line;
+use crate::backup_summary::{cluster_backup_status, render_backup_line};
 use crate::diagnosis::{
     ClusterCode, ClusterFinding, Diagnosis, DiagnosisConfidence, HealthClass, MemberCode, MemberDiagnosis,
     MemberFinding, SupervisorPresence, WarningCode,
@@ -43,6 +44,8 @@ pub struct ClusterOverview {
     pub writer_note: Option<String>,
     /// One line on backups.
     pub backups: String,
+    /// `None` if no reachable member reports a backup of the cluster's current data.
+    pub recovery_window: Option<RecoveryWindowOverview>,
     pub members: Vec<MemberRow>,
     /// What happens without an operator, shown above the steps.
     pub automatic_recovery: Option<String>,
@@ -97,6 +100,7 @@ impl ClusterOverview {
             writer_note: explain_missing_writer(peers).filter(|_| serving.is_some() && writer.is_none()),
             writer,
             backups: render_backup_line(peers),
+            recovery_window: cluster_backup_status(peers).and_then(|status| status.recovery_window()).map(Into::into),
             members: rows.chain(arbitrator_reports(peers).into_iter().map(arbitrator_row)).collect(),
             automatic_recovery: advice.automatic_action_summary(&awaited),
             next_steps: steps.collect(),
@@ -106,6 +110,30 @@ impl ClusterOverview {
             next_certificate_expiry: next_certificate_expiry(page),
             unconfirmed: diagnosis.needs_second_poll,
             runbook: is_incident.then(|| runbook_path(diagnosis)),
+        }
+    }
+}
+
+/// A [`RecoveryWindow`] with its times in RFC 3339 and its breaks as messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RecoveryWindowOverview {
+    pub from: String,
+    pub to: String,
+    pub verified_to: Option<String>,
+    pub backup: String,
+    pub has_binlogs: bool,
+    pub breaks: Vec<String>,
+}
+
+impl From<&RecoveryWindow> for RecoveryWindowOverview {
+    fn from(window: &RecoveryWindow) -> RecoveryWindowOverview {
+        RecoveryWindowOverview {
+            from: window.from.to_rfc3339(),
+            to: window.to.to_rfc3339(),
+            verified_to: window.verified_to.map(Timestamp::to_rfc3339),
+            backup: window.backup.clone(),
+            has_binlogs: window.has_binlogs,
+            breaks: window.breaks.iter().map(ToString::to_string).collect(),
         }
     }
 }

@@ -265,6 +265,7 @@ impl MemberObserver {
             tmpdir_write_error: tmp.error,
             tmpdir_write_error_secs: tmp.failing_secs,
             logdir_write_error: log.error,
+            has_backup_job: backup_status_file::is_backup_job_deployed(),
             backup_status: backup_status_file::read_backup_status(&self.config.paths.run_dir),
             ephemeral_free_bytes: ephemeral.into_iter().flatten().filter_map(free_disk_bytes).min(),
             swapped_bytes: observation.process.as_ref().and_then(|process| oom_and_swap::swapped_bytes(process.pid)),

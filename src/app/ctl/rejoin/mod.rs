@@ -101,6 +101,7 @@ impl RejoinArgs {
         // The backup repository may be on this VM's disk. Only the agent's observation includes the backup status, so
         // add it here.
         let host = HostStatus {
+            has_backup_job: backup_status_file::is_backup_job_deployed(),
             backup_status: backup_status_file::read_backup_status(&config.paths.run_dir),
             ..HostStatus::default()
         };

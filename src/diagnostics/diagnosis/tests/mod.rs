@@ -1,6 +1,7 @@
 //! Table tests of the cluster diagnosis codes, and helpers shared by the diagnosis tests.
 
 mod advice_steps;
+mod backups;
 mod confidence_and_warnings;
 mod findings;
 mod golden;

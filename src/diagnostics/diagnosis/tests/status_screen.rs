@@ -3,7 +3,6 @@
 use std::time::{Duration, SystemTime};
 
 use galera::log_markers::log_markers_of_last_run;
-use protocol::backup::member_status::{BackupSummary, MemberBackupStatus};
 use protocol::rules::switchover::ProxyStatus;
 use protocol::state::MemberStateFields;
 use protocol::types::disk_usage::DiskUsage;
@@ -61,20 +60,7 @@ fn deployed(observation: Observation) -> PeerStatus {
     let is_writer = observation.member.name == "mysql/1";
     let observation = observation.with(|o| {
         o.wsrep.iter_mut().for_each(|w| w.server_version = "10.11.19".into());
-        let backup = BackupSummary {
-            name: "20231114T215000Z-mysql-2".into(),
-            position: position_at(5),
-            age_secs: 1400,
-            verified: true,
-            has_chain_position: true,
-        };
-        let backups = MemberBackupStatus {
-            backups: vec![backup],
-            archive_age_secs: Some(2),
-            verified_within_secs: 86_400,
-            ..MemberBackupStatus::default()
-        };
-        o.host.backup_status = Some(Box::new(backups));
+        o.host.backup_status = Some(Box::new(backups::healthy_backup_status()));
         (o.host.total_bytes, o.host.free_bytes) = (Some(100 << 30), o.host.free_bytes.or(Some(92 << 30)));
         o.client_connections = o.wsrep.as_ref().filter(|w| w.is_primary()).map(|_| if is_writer { 12 } else { 0 });
         o.proxies = vec![proxy("proxy/0", Some(1)), proxy("proxy/1", Some(1))];

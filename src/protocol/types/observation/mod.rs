@@ -574,7 +574,10 @@ pub struct HostStatus {
     /// Set if a test write in the log directory hangs or fails. SST scripts exit at once if they cannot log.
     #[serde(default)]
     pub logdir_write_error: Option<String>,
-    /// Status of the `backup` job; `None` if it does not run on this VM.
+    /// Whether the `backup` job is deployed on this VM, even if it is stopped.
+    #[serde(default)]
+    pub has_backup_job: bool,
+    /// Status of the `backup` job; `None` if it is stopped or not deployed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_status: Option<Box<MemberBackupStatus>>,
     /// Free bytes for temporary files or for logs, whichever is smaller.
@@ -593,6 +596,11 @@ pub struct HostStatus {
 }
 
 impl HostStatus {
+    /// Returns whether the `backup` job is deployed on this VM but does not report its status.
+    pub fn is_backup_job_stopped(&self) -> bool {
+        self.has_backup_job && self.backup_status.is_none()
+    }
+
     /// Returns whether the persistent disk has so little space that the next large write fails or blocks.
     pub fn is_disk_full(&self) -> bool {
         const MIN_FREE_BYTES: u64 = 32 << 20;

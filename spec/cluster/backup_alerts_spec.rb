@@ -1,0 +1,99 @@
+# frozen_string_literal: true
+
+require 'time'
+require_relative 'support/backup_helpers'
+
+RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type: :cluster do
+  include BackupHelpers
+  unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s' }
+
+  def overview = JSON.parse(ctl(0, 'status', '--json').out).fetch('overview')
+  def wait_idle = wait('the backup job to be idle') { backup_status(0).fetch('running_task', :unknown).nil? }
+  def reported_backup(instance, name) = backup_status(instance).fetch('backups', []).find { |it| it['name'] == name }
+
+  def take_and_verify(instance)
+    name = take_backup(instance)
+    expect_success(backup(instance, 'verify'))
+    wait("#{name} to be reported as verified") { reported_backup(instance, name)&.fetch('verified') }
+    name
+  end
+
+  def with_job_stopped(instance, job)
+    lab.monit(instance, 'stop', job)
+    yield
+  ensure
+    lab.monit(instance, 'start', job)
+    wait('the backup job to report its status') { backup_status(instance).any? }
+  end
+
+  context 'with archived binlogs on a share' do
+    ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled))
+
+    def segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.binlog.zst')]
+
+    def write_and_archive
+      before = segments
+      write(0, SecureRandom.hex(4))
+      wait('a new binlog segment') { (segments - before).last }
+    end
+
+    before do
+      wait('binlog archiving to start', 120) { backup_status(0).dig('archive_state', 'type') == 'archiving' }
+      wait_idle
+    end
+
+    it 'shows the same recovery window in status, diagnose, the dashboard and the metrics' do
+      write_and_archive
+      wait('the window to include binlogs', 30) { overview.dig('recovery_window', 'has_binlogs') }
+      expect(ctl(0, 'status').text).to match(/Backups: recoverable from 20.* to /)
+      expect(ctl(0, 'diagnose', '--once').text).to include('Recoverable from 20')
+      wait('the dashboard to show the window', 30) { http(0, '/page').last.include?('recoverable from 20') }
+      window = overview.fetch('recovery_window')
+      expect(window).to include('breaks' => [])
+      start = metrics(0)[/^mariadb_galera_backup_recovery_window_start_timestamp_seconds (\S+)/, 1]
+      expect(start.to_f).to be_within(1).of(Time.iso8601(window.fetch('from')).to_f)
+      expect(metrics(0)).to include("mariadb_galera_backup_recovery_window_broken 0\n")
+      expect(warning_codes).not_to include('BackupsOnLocalDisk')
+    end
+
+    it 'warns of a missing binlog segment until a new backup is taken' do
+      write_and_archive
+      lost = write_and_archive
+      write_and_archive
+      with_program_wrapper(0, 'mariadb-backup', '[[ $* == *--backup* ]] && until [ -e /tmp/resume ]; do sleep 0.2; done') do
+        File.delete(lost)
+        wait('the warning RecoveryWindowBroken', 30) { warning_codes.include?('RecoveryWindowBroken') }
+        expect(metrics(0)).to include("mariadb_galera_backup_recovery_window_broken 1\n")
+        # The restore advice names the last transaction before the break as its target.
+        window = overview.fetch('recovery_window')
+        expect_success(backup(0, 'restore', window['backup'], '--to-transaction', window['breaks'].first[/after transaction (\d+)/, 1]))
+      ensure
+        lab.exec(0, 'touch', '/tmp/resume')
+      end
+      wait('the warning to clear', 120) { !warning_codes.include?('RecoveryWindowBroken') }
+    end
+
+    it 'reports a stopped backup job' do
+      expect(metrics(0)).to include("mariadb_galera_backup_job_running 1\n")
+      with_job_stopped(0, 'backup') do
+        wait('the status of the backup job to expire') { backup_status(0).empty? }
+        expect(ctl(0, 'status').text).to include('Backups: unknown: the backup job is stopped', 'warning BackupJobStopped', 'monit start backup')
+        expect(metrics(0)).to include("mariadb_galera_backup_job_running 0\n")
+      end
+      expect(warning_codes).not_to include('BackupJobStopped')
+    end
+  end
+
+  context "with backups on the members' own disks" do
+    ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 2, ops: BackupHelpers::OPS, properties: unscheduled)
+
+    it 'warns of the local repository, and does not deny a backup whose member is unreachable' do
+      take_and_verify(1)
+      expect(warning_codes.grep(/Backup/)).to eq(['BackupsOnLocalDisk'])
+      with_job_stopped(1, 'galera-agent') do
+        expect(warning_codes.grep(/Backup/)).to eq(['BackupsOnLocalDisk'])
+        expect(overview['backups']).to include('mysql/1')
+      end
+    end
+  end
+end

@@ -1,0 +1,81 @@
+//! Rules that raise warnings about backups and binlog archiving.
+
+use protocol::backup::cluster_status::ClusterBackupStatus;
+use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
+
+use super::cluster_snapshot::ClusterSnapshot;
+use super::warning::ClusterWarning;
+use crate::backup_summary::members_with_unknown_backups;
+
+/// Returns backup warnings. Empty if no member has the `backup` job, since another tool may take the backups.
+pub(super) fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let stopped = snapshot.member_names_where(|o| o.host.is_backup_job_stopped());
+    let stopped = (!stopped.is_empty()).then_some(ClusterWarning::BackupJobStopped(stopped));
+    let Some(status) = ClusterBackupStatus::from_observations(snapshot.observations.iter().copied()) else {
+        return stopped.into_iter().collect();
+    };
+    let failures = first_failure_of_each_member(&status, |task| task != BackupTask::Prune);
+    let cleanup_failures = first_failure_of_each_member(&status, |task| task == BackupTask::Prune);
+    let broken_window = status.recovery_window().filter(|window| !window.breaks.is_empty());
+    let is_local = status.members.iter().any(|(_, member)| member.is_local_repository);
+    let warnings = [
+        check_unknown_data(snapshot, &status),
+        stopped,
+        broken_window.cloned().map(ClusterWarning::RecoveryWindowBroken),
+        check_verified_backup(snapshot, &status),
+        (!failures.is_empty()).then_some(ClusterWarning::BackupFailing(failures)),
+        check_archiving(&status),
+        check_broken_tables(&status),
+        (!cleanup_failures.is_empty()).then_some(ClusterWarning::BackupCleanupFailing(cleanup_failures)),
+        is_local.then_some(ClusterWarning::BackupsOnLocalDisk),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+fn first_failure_of_each_member(
+    status: &ClusterBackupStatus,
+    includes: impl Fn(BackupTask) -> bool,
+) -> Vec<(String, BackupTaskFailure)> {
+    let failures = status.members.iter().filter_map(|(name, member)| {
+        let failure = member.failures.iter().find(|failure| includes(failure.task))?;
+        Some(((*name).to_owned(), failure.clone()))
+    });
+    failures.collect()
+}
+
+fn check_unknown_data(snapshot: &ClusterSnapshot, status: &ClusterBackupStatus) -> Option<ClusterWarning> {
+    let unknown =
+        snapshot.primary_component().and_then(|primary| status.newest_backup_with_unknown_state_uuid(&primary.epochs));
+    match unknown {
+        Some(backup) => Some(ClusterWarning::BackupOfUnknownData(backup.name.clone())),
+        None => Some(ClusterWarning::BackupOfUnknownDataAhead(status.backup_ahead_of_cluster()?.name.clone())),
+    }
+}
+
+/// Warns only if all backups are known and a new one could be taken, which needs a primary component.
+fn check_verified_backup(snapshot: &ClusterSnapshot, status: &ClusterBackupStatus) -> Option<ClusterWarning> {
+    if status.has_recent_verified_backup()
+        || snapshot.primary_component().is_none()
+        || !members_with_unknown_backups(snapshot.peers, status).is_empty()
+    {
+        return None;
+    }
+    // The last healthy member is the usual backup source.
+    let names = status.members.iter().map(|(name, _)| *name);
+    let errand_member = names.max_by_key(|name| super::is_member_healthy(&snapshot.member_diagnoses, name))?;
+    Some(ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs(), errand_member.to_owned()))
+}
+
+fn check_archiving(status: &ClusterBackupStatus) -> Option<ClusterWarning> {
+    let seconds = status.archive_age_secs_if_overdue()?;
+    let states = status.members.iter().map(|(name, member)| ((*name).to_owned(), member.archive_state.clone()));
+    Some(ClusterWarning::BinlogArchivingBehind(seconds, states.collect()))
+}
+
+fn check_broken_tables(status: &ClusterBackupStatus) -> Option<ClusterWarning> {
+    let (_, backup) = status.newest_matching(|backup| backup.verified && !status.has_foreign_state_uuid(backup))?;
+    (!backup.broken_tables.is_empty()).then(|| ClusterWarning::BackupHasBrokenTables {
+        backup: backup.name.clone(),
+        tables: backup.broken_tables.clone(),
+    })
+}

@@ -1,0 +1,160 @@
+//! Tests of the backup warnings, the backup line of the status screen, and the restore advice.
+
+use galera::binlog::{BinlogCommitId, TransactionId};
+use galera::timestamp::Timestamp;
+use protocol::backup::member_status::{BackupSummary, BackupTask, BackupTaskFailure, MemberBackupStatus};
+use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+
+use super::*;
+use crate::backup_summary::{backup_summary_before_abandon, render_backup_line};
+
+const BACKUP: &str = "20231114T215000Z-mysql-2";
+
+fn time(time_of_day: &str) -> Timestamp {
+    Timestamp::parse(&format!("2023-11-14 {time_of_day}")).unwrap()
+}
+
+/// Returns the status of a shared repository with one verified backup and the binlogs that follow it.
+pub(super) fn healthy_backup_status() -> MemberBackupStatus {
+    let backup = BackupSummary {
+        name: BACKUP.into(),
+        position: position_at(5),
+        age_secs: 1400,
+        is_dated_in_future: false,
+        verified: true,
+        broken_tables: Vec::new(),
+        has_chain_position: true,
+    };
+    let window = RecoveryWindow {
+        from: time("21:50:00"),
+        to: time("22:13:18"),
+        verified_to: Some(time("21:55:00")),
+        backup: BACKUP.into(),
+        state_uuid: backup.position.state_uuid(),
+        has_binlogs: true,
+        breaks: Vec::new(),
+    };
+    MemberBackupStatus {
+        backups: vec![backup],
+        recovery_window: Some(window),
+        verified_within_secs: 86_400,
+        ..MemberBackupStatus::default()
+    }
+}
+
+/// Returns `member` with a running backup job, whose healthy status is then modified by `change`.
+fn with_backup_job(member: Observation, change: impl FnOnce(&mut MemberBackupStatus)) -> PeerStatus {
+    let mut status = healthy_backup_status();
+    change(&mut status);
+    reachable(member.with(|o| (o.host.has_backup_job, o.host.backup_status) = (true, Some(Box::new(status)))))
+}
+
+fn with_stopped_backup_job(index: u32) -> PeerStatus {
+    reachable(primary_of_three(index).with(|o| o.host.has_backup_job = true))
+}
+
+fn all_members_report(change: impl Fn(&mut MemberBackupStatus)) -> Vec<PeerStatus> {
+    (0..3).map(|index| with_backup_job(primary_of_three(index), &change)).collect()
+}
+
+fn remove_backups(status: &mut MemberBackupStatus) {
+    (status.backups, status.recovery_window) = (Vec::new(), None);
+}
+
+fn window_of(status: &mut MemberBackupStatus) -> &mut RecoveryWindow {
+    status.recovery_window.as_mut().unwrap()
+}
+
+fn failure(task: BackupTask) -> BackupTaskFailure {
+    BackupTaskFailure { task, failed_at: time("22:00:00"), reason: "denied".into(), last_success: None }
+}
+
+fn missing_segment_after(seqno: u64) -> WindowBreak {
+    WindowBreak::MissingSegment { after: BinlogCommitId { seqno, time: time("22:13:18") } }
+}
+
+#[test]
+fn backup_problems_raise_their_warning_and_unknown_backups_are_not_denied() {
+    use WarningCode::*;
+    let empty_local = |index| {
+        with_backup_job(primary_of_three(index), |status| {
+            remove_backups(status);
+            status.is_local_repository = true;
+        })
+    };
+    let empty_shared = |index| with_backup_job(primary_of_three(index), remove_backups);
+    let unlisted = |status: &mut MemberBackupStatus| {
+        remove_backups(status);
+        status.failures = vec![failure(BackupTask::List)];
+    };
+    let window = "recoverable from 2023-11-14 21:50:00 to 2023-11-14 22:13:18, verified up to 2023-11-14 21:55:00";
+    let rows = [
+        (all_reachable([0, 1, 2].map(primary_of_three)), vec![], "not configured"),
+        (all_members_report(|_| {}), vec![], window),
+        (all_members_report(remove_backups), vec![NoVerifiedBackup], "none taken yet"),
+        (
+            all_members_report(|s| window_of(s).breaks.push(missing_segment_after(8))),
+            vec![RecoveryWindowBroken],
+            window,
+        ),
+        (all_members_report(|s| s.backups[0].broken_tables.push("t".into())), vec![BackupHasBrokenTables], window),
+        (all_members_report(|s| s.failures.push(failure(BackupTask::Prune))), vec![BackupCleanupFailing], window),
+        (all_members_report(|s| s.is_local_repository = true), vec![BackupsOnLocalDisk], window),
+        (all_members_report(unlisted), vec![BackupFailing], "unknown: no backup list from mysql/0"),
+        ([0, 1, 2].map(with_stopped_backup_job).to_vec(), vec![BackupJobStopped], "unknown: the backup job is stopped"),
+        ([0, 1, 2].map(empty_local).to_vec(), vec![NoVerifiedBackup, BackupsOnLocalDisk], "none taken yet"),
+        (
+            vec![empty_local(0), empty_local(1), unreachable_peer(2)],
+            vec![BackupsOnLocalDisk],
+            "unknown: no backup list from mysql/2",
+        ),
+        (
+            vec![empty_local(0), empty_local(1), with_stopped_backup_job(2)],
+            vec![BackupJobStopped, BackupsOnLocalDisk],
+            "unknown: no backup list from mysql/2",
+        ),
+        (vec![empty_shared(0), empty_shared(1), unreachable_peer(2)], vec![NoVerifiedBackup], "none taken yet"),
+        ([0, 1, 2].map(|n| with_backup_job(down_member(n, 9), remove_backups)).to_vec(), vec![], "none taken yet"),
+    ];
+    check_all_rows(rows, |(peers, expected, line)| {
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert_eq!(diagnosis.warnings.iter().map(ClusterWarning::code).collect::<Vec<_>>(), expected, "{line}");
+        assert!(render_backup_line(&peers).starts_with(line), "{}", render_backup_line(&peers));
+        status_screen::assert_fits_80x24(&diagnosis, &peers);
+    });
+}
+
+#[test]
+fn restore_advice_names_the_backup_that_reaches_furthest_even_if_it_is_not_verified() {
+    let peers = all_members_report(|status| {
+        let newer = BackupSummary { name: "newer".into(), age_secs: 9, verified: false, ..status.backups[0].clone() };
+        status.backups.push(newer);
+        window_of(status).backup = "newer".into();
+    });
+    let advice = backup_summary_before_abandon(&peers);
+    assert!(advice.contains("`galera-ctl backup restore newer --to-end`") && !advice.contains(BACKUP), "{advice}");
+}
+
+#[test]
+fn restore_advice_stops_at_a_break() {
+    let replay_failed = WindowBreak::ReplayFailed {
+        transaction: TransactionId { seqno: 8, index: 2 },
+        time: time("22:13:19"),
+        reason: String::new(),
+    };
+    let rows = [
+        (false, None, ""),
+        (true, None, " --to-end"),
+        (true, Some(WindowBreak::BinlogsWithoutBackup { chain: "other".into() }), " --to-end"),
+        (true, Some(missing_segment_after(8)), " --to-transaction 8"),
+        (true, Some(missing_segment_after(5)), ""),
+        (true, Some(replay_failed), " --before-transaction 8.2"),
+    ];
+    check_all_rows(rows, |(has_binlogs, window_break, target)| {
+        let advice = backup_summary_before_abandon(&all_members_report(|status| {
+            window_of(status).has_binlogs = has_binlogs;
+            window_of(status).breaks.extend(window_break.clone());
+        }));
+        assert!(advice.ends_with(&format!("restore {BACKUP}{target}`")), "{advice}");
+    });
+}

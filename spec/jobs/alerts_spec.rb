@@ -17,6 +17,7 @@ RSpec.describe 'Alert rules' do
     [member, { 'observed' => 1, 'healthy' => 1, 'health{code="synced"}' => 1, 'diagnosis{code="Healthy"}' => 1, 'supervisor_running' => 1,
                'consecutive_crashes' => 0, 'crashes_total' => 0, 'disk_fault' => 0, 'disk_sync_seconds' => 0.01, 'disk_size_bytes' => 50 * gib,
                'disk_free_bytes' => 6 * gib, 'disk_free_inodes' => 100_000, 'ephemeral_disk_free_bytes' => gib, 'certificate_remaining_seconds' => 30 * 86_400,
+               'backup_job_running' => 1, 'backup_recovery_window_broken' => 0,
                'backup_failing' => 0, 'backup_verified' => member == 'mysql/2' ? 1 : 0, 'backup_binlog_archive_behind' => member == 'mysql/2' ? 0 : 1,
                'mysql_global_status_threads_connected' => 10, 'mysql_global_variables_max_connections' => 100, 'peer_voting{peer="arbitrator/0"}' => 1,
                **(members - [member]).to_h { |peer| [%(peer_reachable{peer="#{peer}",port="agent"}), 1] } }]
@@ -33,6 +34,12 @@ RSpec.describe 'Alert rules' do
   hovering_latency = { 'disk_sync_seconds' => "#{'2.1 1.9 ' * 35}1.9" }
   no_servers = [proxies, servers[0]]
   no_archiver = ['mysql/2', { 'backup_binlog_archive_behind' => 1 }]
+  # These members' backup job exports `values` until it is stopped in minute 68, when the alerts for them are already firing.
+  job_stops = lambda do |instances, values|
+    exported = healthy['mysql/2'].select { |name, _| name.start_with?('backup_') }.merge(values)
+    [instances, exported.to_h { |name, value| [name, "#{value}x62 #{name == 'backup_job_running' ? '0x9' : 'stale _x9'}"] }]
+  end
+  job_stopped = ->(instances) { [instances, healthy['mysql/2'].keys.grep(/\Abackup_/).to_h { |name| [name, nil] }.merge('backup_job_running' => 0)] }
 
   # Scenario => [changes, expected alerts]. An expected alert is "NAME", "NAME MEMBER" or "NAME code=CODE".
   scenarios = {
@@ -75,6 +82,17 @@ RSpec.describe 'Alert rules' do
     'an unreachable backup repository' => [[[%w[mysql/0 mysql/2], { 'backup_failing' => 1, 'backup_verified' => 0 }], no_archiver], ['GaleraBackupFailing']],
     'an old backup' => [[['mysql/2', { 'backup_verified' => 0 }]], ['GaleraBackupTooOld']],
     'stopped binlog archiving' => [[no_archiver], ['GaleraBinlogArchivingBehind']],
+    'a broken recovery window' => [[[members, { 'backup_recovery_window_broken' => 1 }]], ['GaleraRecoveryWindowBroken']],
+    'a recovery window that a new backup repairs within 10 minutes' => [[[members, { 'backup_recovery_window_broken' => '1x9 0' }]], []],
+    'a stopped backup job' => [[job_stopped['mysql/0']], ['GaleraBackupJobStopped mysql/0']],
+    'backup jobs that are all stopped' => [[job_stopped[members]], members.map { |member| "GaleraBackupJobStopped #{member}" }],
+    'a backup job that is restarted' => [[['mysql/0', { 'backup_job_running' => '0x2 1' }]], []],
+    'failing backup jobs that are then stopped' => [[job_stops[%w[mysql/0 mysql/2], { 'backup_failing' => 1 }]], ['GaleraBackupFailing']],
+    'an unprotected cluster whose backup jobs are then stopped' => [
+      [job_stops[members, { 'backup_verified' => 0, 'backup_binlog_archive_behind' => 1, 'backup_recovery_window_broken' => 1 }]],
+      %w[GaleraBackupTooOld GaleraBinlogArchivingBehind GaleraRecoveryWindowBroken]
+    ],
+    'backups on local disks' => [[warning['BackupsOnLocalDisk']], ['GaleraClusterAtRisk code=BackupsOnLocalDisk']],
     'a lasting warning' => [[warning['CommitsNotSynced']], ['GaleraClusterAtRisk code=CommitsNotSynced']]
   }
 
@@ -133,6 +151,15 @@ RSpec.describe 'Alert rules' do
 
   it 'fire if no cluster was ever scraped, and prefix the runbook link with the base URL', :extended do
     expect_promtool_to_pass(promtool_test([], [['GaleraClusterMetricsMissing', {}]], base_url: 'https://git.example.com/release/blob/main/'))
+  end
+
+  it 'resolve a backup alert once the restarted backup job reports that the problem is gone', :extended do
+    series = { 'backup_job_running' => '1x20 0x4 1x50', 'backup_failing' => '1x20 stale _x4 0x50', 'backup_recovery_window_broken' => '1x20 stale _x4 0x50' }
+    input = series.map { |name, values| { 'series' => %(mariadb_galera_#{name}{deployment="a",cluster="galera",member="mysql/0"}), 'values' => values } }
+    firing = { '25m' => 2, '27m' => 0 }.map do |time, count|
+      { 'expr' => 'count(ALERTS{alertstate="firing",deployment="a"}) or vector(0)', 'eval_time' => time, 'exp_samples' => [{ 'labels' => '{}', 'value' => count }] }
+    end
+    expect_promtool_to_pass('interval' => '1m', 'input_series' => input, 'promql_expr_test' => firing)
   end
 
   it 'each have a scenario' do

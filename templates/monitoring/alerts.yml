@@ -43,6 +43,20 @@ groups:
       max by (deployment, cluster, member) (mysql_global_status_threads_connected / mysql_global_variables_max_connections)
       and on (deployment, cluster, member) mariadb_galera_observed
 
+  # A stopped backup job exports no status, so a member whose backups were failing stays listed until the job runs again.
+  - record: member:mariadb_galera_backup_failing:bool
+    expr: |
+      group by (deployment, cluster, member) (
+        mariadb_galera_backup_failing == 1
+        or (member:mariadb_galera_backup_failing:bool and on (deployment, cluster, member) mariadb_galera_backup_job_running == 0)
+      )
+
+  # The alerts that are firing while all backup jobs are stopped. The backup alerts use this to stay firing without metrics.
+  - record: cluster:mariadb_galera_backup_alert_held:bool
+    expr: |
+      group by (deployment, cluster, alert) (label_replace(ALERTS{alertstate="firing"}, "alert", "$1", "alertname", "(.+)"))
+      and on (deployment, cluster) max by (deployment, cluster) (mariadb_galera_backup_job_running) == 0
+
   - alert: GaleraClusterDown
     expr: cluster:mariadb_galera_healthy:sum == 0
     for: 1m
@@ -252,22 +266,32 @@ groups:
       description: Rotate the certificate that `galera-ctl status` names.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraCertificateExpiring.md"
 
+  - alert: GaleraBackupJobStopped
+    expr: group by (deployment, cluster, member) (mariadb_galera_backup_job_running == 0)
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The backup job is stopped on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: The member takes no backups, archives no binlogs and reports no backup problems. Run `monit start backup` on it.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraBackupJobStopped.md"
+
   - alert: GaleraBackupFailing
-    expr: group by (deployment, cluster) (mariadb_galera_backup_failing == 1)
+    expr: group by (deployment, cluster) (member:mariadb_galera_backup_failing:bool)
     for: 15m
     labels: {severity: warning}
     annotations:
       summary: Backups of cluster {{ $labels.deployment }}/{{ $labels.cluster }} are failing
       description: >-
         Taking, verifying or listing backups fails on
-        {{- range printf "mariadb_galera_backup_failing{deployment=%q,cluster=%q} == 1" $labels.deployment $labels.cluster
+        {{- range printf "member:mariadb_galera_backup_failing:bool{deployment=%q,cluster=%q}" $labels.deployment $labels.cluster
         | query | sortByLabel "member" }} {{ .Labels.member }}{{ end }}.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraBackupFailing.md"
 
   - alert: GaleraBackupTooOld
     expr: |
       max by (deployment, cluster) (mariadb_galera_backup_verified) == 0
-      unless on (deployment, cluster) mariadb_galera_backup_failing == 1
+      unless on (deployment, cluster) member:mariadb_galera_backup_failing:bool
+      or group by (deployment, cluster) (cluster:mariadb_galera_backup_alert_held:bool{alert="GaleraBackupTooOld"})
     for: 60m
     labels: {severity: warning}
     annotations:
@@ -279,7 +303,8 @@ groups:
     expr: |
       min by (deployment, cluster) (mariadb_galera_backup_binlog_archive_behind) == 1
       and on (deployment, cluster) cluster:mariadb_galera_healthy:sum > 0
-      unless on (deployment, cluster) mariadb_galera_backup_failing == 1
+      unless on (deployment, cluster) member:mariadb_galera_backup_failing:bool
+      or group by (deployment, cluster) (cluster:mariadb_galera_backup_alert_held:bool{alert="GaleraBinlogArchivingBehind"})
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -287,10 +312,22 @@ groups:
       description: A point-in-time restore would lack recent commits. Run `galera-ctl status` for the reason.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraBinlogArchivingBehind.md"
 
+  # A break triggers a new backup. The delay gives that backup time to finish.
+  - alert: GaleraRecoveryWindowBroken
+    expr: |
+      group by (deployment, cluster) (mariadb_galera_backup_recovery_window_broken == 1)
+      or group by (deployment, cluster) (cluster:mariadb_galera_backup_alert_held:bool{alert="GaleraRecoveryWindowBroken"})
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: The recovery window of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is broken
+      description: Recent commits cannot be restored until a new backup is taken. Run `galera-ctl status` for the reason.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraRecoveryWindowBroken.md"
+
   - alert: GaleraClusterAtRisk
     expr: |
       group by (deployment, cluster, code) (
-        last_over_time(mariadb_galera_warning{code=~"ClockSkew|CommitsNotSynced|EvenSizedCluster|IstWindowShort|MaintenanceExpired|MembersInOneAz|OutOfMemory|PcIgnoreQuorumSet|PcIgnoreSbSet|PeerLinksDown|QuorumInOneAz|SchemaMismatch|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
+        last_over_time(mariadb_galera_warning{code=~"BackupCleanupFailing|BackupHasBrokenTables|BackupsOnLocalDisk|ClockSkew|CommitsNotSynced|EvenSizedCluster|IstWindowShort|MaintenanceExpired|MembersInOneAz|OutOfMemory|PcIgnoreQuorumSet|PcIgnoreSbSet|PeerLinksDown|QuorumInOneAz|SchemaMismatch|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
       )
     for: 60m
     labels: {severity: warning}

@@ -18,7 +18,9 @@ impl Timestamp {
     ///
     /// Returns `None` for any other text, and for times before 1970.
     pub fn parse(text: &str) -> Option<Timestamp> {
-        let (local, offset_millis) = split_utc_offset(text.trim())?;
+        // RFC 3339 allows a lowercase `t` and `z`.
+        let text = text.trim().to_ascii_uppercase();
+        let (local, offset_millis) = split_utc_offset(&text)?;
         let padded = match local.bytes().filter(u8::is_ascii_digit).count() {
             8 => format!("{local} 00:00:00"),
             12 => format!("{local}:00"),
@@ -181,6 +183,8 @@ mod tests {
             ("2026-12-26T14:25:03+02:00", Some("2026-12-26T12:25:03.000Z")),
             ("2026-12-26 23:25-05:30", Some("2026-12-27T04:55:00.000Z")),
             ("2026-12-26T12:25:03-00:00", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26t12:25:03z", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-27T02:10:03.123456789012+13:45", Some("2026-12-26T12:25:03.123Z")),
             ("2026-12-26T14:25:03.120+0200", None),
             ("2026-12-26T14:25:03.120+02", None),
             ("2026-12-26T14:25:03.120+24:00", None),

@@ -1,6 +1,6 @@
 //! Streaming binlog reader. Memory use is bounded regardless of the size of an event.
 
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 
 use anyhow::{Context, Result, ensure};
 use galera::binlog::{BINLOG_MAGIC, BinlogEventHeader, BinlogEventRole, EVENT_HEADER_BYTES, TransactionAssembler};
@@ -46,6 +46,29 @@ impl<R: Read> BinlogReader<R> {
         writer: &mut dyn Write,
         should_copy: impl FnOnce(&BinlogEventRole) -> bool,
     ) -> Result<Option<BinlogEventRole>> {
+        let Some((header, event)) = self.read_event_prefix()? else { return Ok(None) };
+        let writer: &mut dyn Write = if should_copy(&event) { writer } else { &mut io::sink() };
+        writer.write_all(&self.event_prefix)?;
+        let remaining = header.body_bytes.saturating_sub(EVENT_PREFIX_BYTES);
+        let complete = remaining == 0 || io::copy(&mut (&mut self.reader).take(remaining), writer)? == remaining;
+        Ok(complete.then_some(event))
+    }
+
+    /// Reads the next event like [`Self::next_event`], and lets `inspect` read any part of the event's body.
+    pub fn inspect_next_event(
+        &mut self,
+        inspect: impl FnOnce(BinlogEventHeader, &mut dyn BufRead) -> io::Result<()>,
+    ) -> Result<Option<BinlogEventRole>> {
+        let Some((header, event)) = self.read_event_prefix()? else { return Ok(None) };
+        let mut rest = (&mut self.reader).take(header.body_bytes.saturating_sub(EVENT_PREFIX_BYTES));
+        inspect(header, &mut self.event_prefix.get(EVENT_HEADER_BYTES..).unwrap_or_default().chain(&mut rest))?;
+        let unread = rest.limit();
+        let complete = unread == 0 || io::copy(&mut rest, &mut io::sink())? == unread;
+        Ok(complete.then_some(event))
+    }
+
+    /// Reads and classifies the start of the next event. The caller must read the rest of the event.
+    fn read_event_prefix(&mut self) -> Result<Option<(BinlogEventHeader, BinlogEventRole)>> {
         let offset = self.offset;
         let unreadable =
             || format!("the binary log is encrypted, is corrupt or has an incident event at byte {offset}");
@@ -61,12 +84,8 @@ impl<R: Read> BinlogReader<R> {
             .parser
             .push_event(header, self.event_prefix.get(EVENT_HEADER_BYTES..).unwrap_or_default())
             .with_context(unreadable)?;
-        let writer: &mut dyn Write = if should_copy(&event) { writer } else { &mut io::sink() };
-        writer.write_all(&self.event_prefix)?;
-        let remaining = header.body_bytes.saturating_sub(EVENT_PREFIX_BYTES);
-        let complete = remaining == 0 || io::copy(&mut (&mut self.reader).take(remaining), writer)? == remaining;
         self.offset += EVENT_HEADER_BYTES as u64 + header.body_bytes;
-        Ok(complete.then_some(event))
+        Ok(Some((header, event)))
     }
 
     fn read_into_prefix(&mut self, bytes: u64) -> io::Result<bool> {

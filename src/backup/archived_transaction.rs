@@ -1,0 +1,138 @@
+//! Transactions in the binlog archive, as an operator sees them: with an ID and a description of their changes.
+
+use std::fmt::{self, Display};
+use std::io::Read;
+
+use anyhow::{Result, ensure};
+use galera::binlog::{BinlogCommitId, BinlogEventRole, Gtid, TransactionCounter, TransactionId};
+use galera::timestamp::Timestamp;
+use protocol::backup::binlog_chain::BinlogSegment;
+
+use crate::binlog_reader::BinlogReader;
+use crate::row_changes::{RowChangeCounter, TableChange};
+
+/// A transaction or DDL statement read from an archived binlog segment. Never holds column values.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ArchivedTransaction {
+    pub id: TransactionId,
+    pub gtid: Gtid,
+    /// Start time of the last statement, with one-second resolution.
+    pub time: Timestamp,
+    /// The start of a DDL statement; empty for row changes.
+    pub statement: String,
+    pub changes: Vec<TableChange>,
+}
+
+impl ArchivedTransaction {
+    /// Returns the ID of this commit; `None` if the binlog has no seqno for it.
+    pub fn commit_id(&self) -> Option<BinlogCommitId> {
+        (self.id.index == 0).then_some(BinlogCommitId { seqno: self.id.seqno, time: self.time })
+    }
+
+    /// Returns the start of the DDL statement, or else the row changes.
+    pub fn summary(&self) -> String {
+        if self.changes.is_empty() {
+            return self.statement.clone();
+        }
+        self.changes.iter().map(TableChange::to_string).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns whether the transaction changes the table `name`, which is `TABLE` or `DATABASE.TABLE`.
+    ///
+    /// DDL is not parsed. A statement matches if it has the table's name as a word, or drops the table's database.
+    pub fn changes_table(&self, name: &str) -> bool {
+        let (database, table) = name.split_once('.').map_or((None, name), |(database, table)| (Some(database), table));
+        let changes_rows =
+            |change: &TableChange| change.table == table && database.is_none_or(|name| name == change.database);
+        let drops_a_database =
+            ["DROP DATABASE", "DROP SCHEMA"].iter().any(|start| self.statement.to_uppercase().starts_with(start));
+        self.changes.iter().any(changes_rows)
+            || contains_word(&self.statement, table)
+            || drops_a_database && database.is_none_or(|name| contains_word(&self.statement, name))
+    }
+}
+
+fn contains_word(text: &str, word: &str) -> bool {
+    let is_word_character = |c: char| c.is_alphanumeric() || c == '_' || c == '$';
+    text.match_indices(word).any(|(start, _)| {
+        let before = text.get(..start).unwrap_or_default();
+        let after = text.get(start + word.len()..).unwrap_or_default();
+        !before.ends_with(is_word_character) && !after.starts_with(is_word_character)
+    })
+}
+
+/// Formats the transaction for a sentence: `transaction 12.1 at 2026-11-21 14:00:03 UTC (GTID 0-1-9)`.
+impl Display for ArchivedTransaction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "transaction {} at {} UTC (GTID {})", self.id, self.time, self.gtid)
+    }
+}
+
+/// Calls `on_transaction` for each transaction in `binlog`, which is the decrypted and decompressed content of
+/// `segment`. Fails if the content does not end with the commit in the segment's name.
+pub(crate) fn read_transactions(
+    binlog: impl Read,
+    segment: &BinlogSegment,
+    mut on_transaction: impl FnMut(ArchivedTransaction) -> Result<()>,
+) -> Result<()> {
+    let mut events = BinlogReader::from_start(binlog)?;
+    let mut ids = TransactionCounter::new(segment.after);
+    let mut rows = RowChangeCounter::default();
+    let mut last_commit = None;
+    while let Some(event) =
+        events.inspect_next_event(|header, body| rows.push_event(header.event_type, body, header.body_bytes))?
+    {
+        if let BinlogEventRole::TransactionEnd(transaction) = event {
+            last_commit = transaction.commit_id();
+            on_transaction(ArchivedTransaction {
+                id: ids.next_id(&transaction),
+                gtid: transaction.gtid,
+                time: transaction.time,
+                statement: transaction.summary,
+                changes: std::mem::take(&mut rows).changes,
+            })?;
+        }
+    }
+    ensure!(last_commit == Some(segment.last), "the binlog segment's last commit does not match its file name");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+    use crate::row_changes::ChangeKind;
+
+    #[test]
+    fn table_filter_matches_row_changes_and_ddl() {
+        let ddl = |statement: &str| ArchivedTransaction {
+            id: TransactionId { seqno: 1, index: 1 },
+            gtid: Gtid { domain_id: 0, server_id: 1, sequence: 1 },
+            time: Timestamp(0),
+            statement: statement.into(),
+            changes: Vec::new(),
+        };
+        let delete = |database: &str, table: &str| ArchivedTransaction {
+            changes: vec![TableChange {
+                kind: ChangeKind::Delete,
+                database: database.into(),
+                table: table.into(),
+                rows: None,
+            }],
+            ..ddl("")
+        };
+        let rows = [
+            (delete("shop", "orders"), [true, true]),
+            (delete("wiki", "orders"), [true, false]),
+            (delete("shop", "orders_old"), [false, false]),
+            (ddl("DROP TABLE `a`,`orders`"), [true, true]),
+            (ddl("TRUNCATE old_orders"), [false, false]),
+            (ddl("drop database shop"), [true, true]),
+            (ddl("DROP DATABASE wiki"), [true, false]),
+        ];
+        check_all_rows(rows, |(transaction, expected)| {
+            assert_eq!(["orders", "shop.orders"].map(|name| transaction.changes_table(name)), expected);
+        });
+    }
+}

@@ -1,0 +1,64 @@
+//! The `transactions` command, with which an operator finds a mistake and its transaction ID.
+
+use anyhow::Result;
+use galera::timestamp::Timestamp;
+use host::backup_args::TransactionsArgs;
+use host::print_line;
+use protocol::exit_codes::ProgramExit;
+use protocol::shell_commands::BACKUP_COMMAND;
+
+use crate::archived_transaction::ArchivedTransaction;
+use crate::context_and_task_lock::BackupContext;
+use crate::output::json::transaction_to_json;
+use crate::output::print_wrapped;
+use crate::restore_point::{RestorePoint, select_backup};
+use crate::rules::recovery_target::{RecoveryTarget, chain_of};
+
+/// Prints the archived transactions that follow a backup and match the filters in `args`.
+pub fn list_transactions(context: &BackupContext, args: &TransactionsArgs) -> Result<ProgramExit> {
+    let start = args.since.map(|since| Timestamp(since.0.saturating_sub(1))).or(args.until);
+    let start = start.map_or(RecoveryTarget::EndOfLogs, RecoveryTarget::Time);
+    let stored = select_backup(&context.repository, args.backup.as_deref(), start)?;
+    // With `--json`, stdout holds only the transactions.
+    let print_note = |note: &str| if args.json { eprintln!("{note}") } else { print_wrapped(note) };
+    print_note(&format!("Transactions after backup {}. Times are in UTC.", stored.manifest.name));
+    if !args.json {
+        print_line!("{:<12}  {:<19}  {:<15}  CHANGE", "ID", "TIME", "GTID");
+    }
+    // Read past `--until`: a statement that started in time may have committed much later.
+    let RestorePoint { stored, replay, .. } =
+        RestorePoint::resolve(&context.repository, stored, RecoveryTarget::EndOfLogs, None, |transaction| {
+            if matches_filters(args, transaction) {
+                print_line!("{}", format_transaction(transaction, args.json));
+            }
+        })?;
+    let backups = context.repository.inventory()?.backups;
+    let next = backups.iter().find(|entry| {
+        entry.manifest.sequence_number > stored.manifest.sequence_number && chain_of(entry) != chain_of(&stored)
+    });
+    let end = replay.last_applied.map_or(stored.manifest.finished_at, |last| last.time);
+    print_note(&match next {
+        None => format!("These binlogs end at {end}. Nothing later has been archived yet."),
+        Some(next) => format!(
+            "These binlogs end at {end}, followed by a restore or a gap. To list later transactions: \
+             `{BACKUP_COMMAND} transactions {}`",
+            next.manifest.name
+        ),
+    });
+    Ok(ProgramExit::Done)
+}
+
+fn matches_filters(args: &TransactionsArgs, transaction: &ArchivedTransaction) -> bool {
+    // A transaction's time is rounded down to the second, so `--since` must be too.
+    args.since.is_none_or(|since| since.0 / 1000 <= transaction.time.0 / 1000)
+        && args.until.is_none_or(|until| transaction.time <= until)
+        && args.table.as_ref().is_none_or(|table| transaction.changes_table(table))
+}
+
+fn format_transaction(transaction: &ArchivedTransaction, json: bool) -> String {
+    if json {
+        return transaction_to_json(transaction).to_string();
+    }
+    let ArchivedTransaction { id, time, gtid, .. } = transaction;
+    format!("{id:<12}  {time}  {:<15}  {}", gtid.to_string(), transaction.summary())
+}

@@ -119,19 +119,20 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     wait('the next second') { Time.now.utc.iso8601 > time }
     write(0, 'too late')
     wait_archived
-    expect(dumped(backup_names.first, '--to-gtid', last)).to eq(expected)
+    id = wait_archived(last)
+    expect(dumped(backup_names.first, '--to-transaction', id)).to eq(expected)
     expect(dumped('--to-time', time)).to eq(expected)
     # The same instant with a fraction and an offset: the offset must not be dropped.
     expect(dumped('--to-time', Time.iso8601(time).getlocal('+02:00').iso8601(3))).to eq(expected)
     expect(error_text(backup(1, 'restore', '--to-time', (Time.now.utc + 3600).iso8601))).to include('the recovery target is beyond the archived binlogs')
     expect(error_text(backup(1, 'restore', '--to-time', '2020-01-01'))).to include('cannot restore to 2020-01-01 00:00:00 UTC. The earliest recovery point is 20')
-    expect(backup(1, 'transactions', '--json').out.lines.map { |line| JSON.parse(line)['gtid'] }).to include(last)
-    expect_a_replica_to_follow(expect_success(backup(1, 'unpack', '--to-gtid', last)).text[/`(SET [^`]*)`/, 1])
+    expect(backup(1, 'transactions', '--json').out.lines.map { |line| JSON.parse(line)['id'] }).to include(id)
+    expect_a_replica_to_follow(expect_success(backup(1, 'unpack', '--to-transaction', id)).text[/`(SET [^`]*)`/, 1])
 
     # Two members may have archived the same segment.
     bytes = segments.group_by { |key| key[/\d{12}/] }.values.first.to_h { |key| [key, store.get(key)] }
     bytes.each { |key, content| store.put(key, content[..-9] + 'x' * 8) }
-    expect(status_and_error(backup(1, 'restore', backup_names.first, '--to-end'))).to match([1, /decryption error/])
+    expect(status_and_error(backup(1, 'restore', backup_names.first, '--to-end'))).to match([1, /is unreadable: decryption error/])
     bytes.each_key { |key| store.delete(key) }
     expect(error_text(backup(1, 'restore', backup_names.first, '--to-end'))).to include('a binlog segment is missing')
   end
@@ -159,18 +160,18 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     write(0, 'before the mistake')
     rows(0, 'DROP TABLE ledger.entries')
     wait_archived
-    mistake = backup(1, 'transactions').out[/(\S+) +DROP TABLE `ledger`.`entries`/, 1]
-    plan = backup(1, 'restore', '--before-gtid', mistake)
-    expect(plan.text).to match(/First GTID #{mistake} at .* DROP TABLE/)
+    mistake = backup(1, 'transactions').out[/^(\S+) .* DROP TABLE `ledger`.`entries`/, 1]
+    plan = backup(1, 'restore', '--before-transaction', mistake)
+    expect(plan.text).to match(/First left out transaction #{mistake} at .* DROP TABLE/)
     expect(expect_success(backup(1, *command_from_plan(plan))).text).to include('disabled in the restored data: ledger.nightly')
     expect_ledger(ledger.dup)
     expect(rows(0, "SHOW TABLES FROM ledger; SHOW DATABASES LIKE 'injected'; SHOW SLAVE STATUS").flatten).to eq(%w[c entries noise s])
     expect(value(0, 'SELECT NEXTVAL(ledger.s)').to_i).to be > drawn
     wait_protected
     expect(backup(1, 'transactions', backup_names[-2]).text).to include('DROP TABLE', "transactions #{backup_names.last}")
-    expect(error_text(backup(1, 'restore', '--before-gtid', '0-1-999999'))).to include('have different state UUIDs')
+    expect(backup(1, 'restore', '--before-transaction', mistake).text).to include("Backup #{backup_names[-2]}", 'ALL its data')
     expect(backup(1, 'list').out.scan(/State UUID +(\w+)/).flatten.uniq).to eq(%w[same DIFFERENT])
-    expect(lab.exec(0, 'cat', ctl(0, 'report').out[%r{/\S+/report\.txt}]).out).to include("The newest verified backup is #{backup_names.last}", "- #{backup_names[-2]}")
+    expect(lab.exec(0, 'cat', ctl(0, 'report').out[%r{/\S+/report\.txt}]).out).to include("The backup that reaches furthest is #{backup_names.last}", "- #{backup_names[-2]}")
   end
 
   it 'restores into a new deployment with another name after a total loss' do

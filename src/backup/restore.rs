@@ -10,6 +10,7 @@ use host::files::sync_filesystem;
 use host::print_line;
 use node::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
 use protocol::backup::member_status::BackupTask;
+use protocol::backup::recovery_window::BackupCoverage;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
@@ -19,27 +20,36 @@ use crate::context_and_task_lock::BackupContext;
 use crate::extract::unpack_and_replay_to_restore_point;
 use crate::output::print_wrapped;
 use crate::output::restore_preview::{RestorePreview, restore_proof_text};
-use crate::restore_point::{RestorePoint, recovery_target};
+use crate::restore_point::{RestorePoint, recovery_request};
 use crate::scratch_server::assign_new_state_uuid;
 use crate::unpack_and_prepare::ensure_same_release_series;
 
 /// Prints the restore plan, and runs it if the operator has confirmed. Otherwise prints the command that confirms it,
 /// including the global arguments in `options`.
 pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[String]) -> Result<ProgramExit> {
-    let point = RestorePoint::from_args(&context.repository, &args.restore_point)?;
+    let spool_dir = args.confirm_data_loss.as_ref().map(|_| context.spool_dir());
+    let point = RestorePoint::from_args(&context.repository, &args.restore_point, spool_dir)?;
     let (peers, cluster) = (context.poll_members(), &context.member.cluster.name);
     ensure_same_release_series(context, &point.stored.manifest)?;
+    let (inventory, segments) = context.repository.inventory_with_segments()?;
+    let window = BackupCoverage::new(&inventory.backups, &segments).window;
     let plan = RestorePreview {
         cluster,
         local_member: &context.member.instance,
         backup: &point.stored,
+        target: recovery_request(&args.restore_point).target,
         replay: &point.replay,
+        window: window.as_ref(),
         peers: &peers,
     };
+    if args.json {
+        print_line!("{:#}", plan.to_json(options));
+        return Ok(ProgramExit::Done);
+    }
     print_line!("{plan}\n");
     match &args.confirm_data_loss {
         None => {
-            print_line!("{}", plan.render_confirm_command(recovery_target(&args.restore_point), options));
+            print_line!("{}", plan.render_confirm_command(options));
             Ok(ProgramExit::Done)
         }
         Some(given) if given != cluster => Ok(print_refusal(&format!("this is cluster {cluster}, not {given}"))),
@@ -62,7 +72,7 @@ pub(crate) fn restore_cluster(
     context.run_exclusively(BackupTask::Restore, || {
         print_line!("Restoring into a staging directory. Nothing is changed until that is done.");
         let data = unpack_and_replay_to_restore_point(context, point)?;
-        let (position, events) = assign_new_state_uuid(context, &data)?;
+        let (position, events) = assign_new_state_uuid(context, &data, point.gtids.highest_sequence())?;
         sync_filesystem(&data.path)?;
         let size_bytes = DataDir::new(&data.path).size_bytes()?;
         let restored = StagedRestore {

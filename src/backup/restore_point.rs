@@ -1,119 +1,176 @@
 //! Resolves an operator's recovery target to a backup and the binlog segments that lead from it to the target.
 
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use anyhow::{Context, Result, anyhow, bail};
-use galera::binlog::{BinlogCommitId, BinlogEventRole, BinlogTransaction};
+use galera::binlog::TransactionId;
 use host::backup_args::RestorePointArgs;
+use host::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use protocol::backup::manifest_and_retention::StoredBackup;
-use protocol::terminal_text::wrap_indented;
 
-use crate::binlog_reader::BinlogReader;
-use crate::repository::{BackupRepository, segment_object_key};
+use crate::archived_transaction::{ArchivedTransaction, read_transactions};
+use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::recovery_target::{
-    RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable, earliest_recovery_time,
+    IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable,
+    earliest_recovery_time, segment_spans,
 };
+use crate::rules::restored_gtids::RestoredGtids;
+use crate::segment_fetcher::{BinlogSpool, SegmentFetcher, SpooledBinlog};
 
-pub(crate) fn recovery_target(args: &RestorePointArgs) -> RecoveryTarget {
-    let named = args.to_time.map(RecoveryTarget::Time).or(args.to_gtid.map(RecoveryTarget::Gtid));
-    let otherwise = if args.to_end { RecoveryTarget::EndOfLogs } else { RecoveryTarget::Backup };
-    named.or(args.before_gtid.map(RecoveryTarget::BeforeGtid)).unwrap_or(otherwise)
+pub(crate) fn recovery_request(args: &RestorePointArgs) -> RecoveryRequest {
+    let target = (args.to_time.map(RecoveryTarget::Time))
+        .or(args.to_transaction.map(RecoveryTarget::Transaction))
+        .or(args.before_transaction.map(RecoveryTarget::BeforeTransaction))
+        .unwrap_or(if args.to_end { RecoveryTarget::EndOfLogs } else { RecoveryTarget::Backup });
+    RecoveryRequest { target, skip: args.skip_transaction.iter().copied().collect() }
 }
 
-/// Returns the backup called `name`, or without a name the best backup for `target`. If no backup can reach the target,
-/// returns the oldest, so that resolving it reports the reason. Fails if a GTID target is ambiguous.
+/// Returns the backup called `name`, or without a name the one that [`RecoveryRequest::select_backup`] selects.
 pub(crate) fn select_backup(
     repository: &BackupRepository,
     name: Option<&str>,
-    target: RecoveryTarget,
+    request: impl Into<RecoveryRequest>,
 ) -> Result<StoredBackup> {
     let backups = repository.inventory()?.backups;
     let found = match name {
         Some(name) => backups.iter().find(|stored| stored.manifest.name == name),
-        None => target.best_backup(&backups).or(backups.first()),
+        None => request.into().select_backup(&backups, &repository.list_segments(None)?).map_err(anyhow::Error::msg)?,
     };
-    if let (None, Some(best), Some(rival)) = (name, found, target.rival_backup_with_other_state_uuid(&backups)) {
-        let message = format!(
-            "specify the backup by name. {} and {} have different state UUIDs, and each may be followed by a \
-             transaction with this GTID",
-            best.manifest.name, rival.manifest.name
-        );
-        bail!("{}", wrap_indented("", &message));
-    }
     found.cloned().with_context(|| {
         format!("there is no backup {}in {repository}", name.map_or("".into(), |name| format!("{name} ")))
     })
 }
 
 /// A backup, with the binlog segments and transactions that must be replayed to reach a recovery target.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct RestorePoint {
     pub stored: StoredBackup,
-    pub segments: Vec<BinlogSegment>,
+    /// The segments up to the recovery target; `None` if there are none, or if they were read only for a plan.
+    pub binlog: Option<SpooledBinlog>,
     pub replay: ReplayPlan,
+    pub gtids: RestoredGtids,
 }
 
 impl RestorePoint {
-    /// Selects the backup and plans the replay that the operator's arguments ask for.
-    pub fn from_args(repository: &BackupRepository, args: &RestorePointArgs) -> Result<RestorePoint> {
+    /// Selects the backup and plans the replay that the operator's arguments ask for. See [`Self::resolve`].
+    pub fn from_args(
+        repository: &BackupRepository,
+        args: &RestorePointArgs,
+        spool_dir: Option<&Path>,
+    ) -> Result<RestorePoint> {
         if let Some(time) = args.to_time
             && let Some(earliest) = earliest_recovery_time(&repository.inventory()?.backups)
             && time < earliest
         {
             bail!("cannot restore to {time} UTC. The earliest recovery point is {earliest} UTC");
         }
-        let target = recovery_target(args);
-        RestorePoint::resolve(repository, select_backup(repository, args.backup.as_deref(), target)?, target, |_| ())
+        let request = recovery_request(args);
+        let stored = select_backup(repository, args.backup.as_deref(), request.clone())?;
+        RestorePoint::resolve(repository, stored, request, spool_dir, |_| ())
     }
 
-    /// Reads the archived binlogs up to `target` and plans the replay. Calls `on_transaction` for each transaction that
-    /// will be applied. Fails if the target cannot be reached from the backup.
+    /// Reads the archived binlogs up to the recovery target and plans the replay. Calls `on_transaction` for each
+    /// transaction that will be applied. Fails if the target cannot be reached from the backup, or is ambiguous.
+    ///
+    /// A caller that will replay the binlogs passes `spool_dir`, in which they are kept until then.
     pub fn resolve(
         repository: &BackupRepository,
         stored: StoredBackup,
-        target: RecoveryTarget,
-        mut on_transaction: impl FnMut(&BinlogTransaction),
+        request: impl Into<RecoveryRequest>,
+        spool_dir: Option<&Path>,
+        mut on_transaction: impl FnMut(&ArchivedTransaction),
     ) -> Result<RestorePoint> {
+        let request = request.into();
         let to_error = |reason: TargetUnreachable| anyhow!(reason).context(stored.manifest.name.clone());
-        let Some(point) = target.replay_start(&stored.manifest).map_err(to_error)? else {
-            return Ok(RestorePoint { stored, segments: Vec::new(), replay: ReplayPlan::default() });
+        let mut gtids = RestoredGtids::default();
+        if let Some(position) = &stored.manifest.chain_position {
+            gtids.push(position.last_gtid);
+        }
+        let Some(point) = request.replay_start(&stored.manifest).map_err(to_error)? else {
+            return Ok(RestorePoint { stored, binlog: None, replay: ReplayPlan::default(), gtids });
         };
         let archived = repository.list_segments(Some(&point.chain))?;
+        for id in request.transaction_ids() {
+            if !segments_agree(repository, &archived, id)? {
+                return Err(to_error(TargetUnreachable::SegmentsDisagree(id)));
+            }
+        }
         let path = segments_to_replay(point, &archived);
         let mut planner =
-            ReplayPlanner::new(point, path.first().map_or(point.last_commit, |first| first.after), target);
-        let (mut segments, mut reached) = (Vec::new(), point.last_commit);
-        for segment in path {
-            if planner.is_target_reached() {
+            ReplayPlanner::new(point, path.first().map_or(point.last_commit, |first| first.after), &request);
+        let mut reached = point.last_commit;
+        let mut fetcher = SegmentFetcher::new(repository, &path);
+        let mut spool = spool_dir.map(BinlogSpool::create_in).transpose()?;
+        let segments_read = Arc::new(AtomicU64::new(0));
+        // Without a spool the caller may print transactions, which the meter would overwrite.
+        let _meter = spool_dir.map(|_| {
+            ProgressMeter::with_estimate(
+                "Fetching binlogs",
+                WorkUnit::Items("segments"),
+                &segments_read,
+                path.len() as u64,
+            )
+        });
+        for segment in &path {
+            if planner.has_passed_target() {
                 break;
             }
-            read_segment_transactions(repository, segment, |transaction| {
-                planner.push_transaction(transaction).map_err(to_error)?.then(|| on_transaction(transaction));
-                Ok(())
-            })?;
+            let is_needed = !planner.is_target_reached();
+            let read = fetcher.read_next(spool.as_mut().filter(|_| is_needed), |binlog| {
+                read_transactions(binlog, segment, |transaction| {
+                    if planner.push_transaction(&transaction).map_err(to_error)? {
+                        gtids.push(transaction.gtid);
+                        on_transaction(&transaction);
+                    }
+                    Ok(())
+                })
+            });
+            // A segment after the target only shows the first transaction left out, so it may well be damaged.
+            if !is_needed {
+                break;
+            }
+            read?;
             reached = segment.last;
-            segments.push(segment.clone());
+            segments_read.fetch_add(1, Ordering::Relaxed);
         }
         let has_later_segments =
             last_commit_in_chain(&point.chain, &[], &archived).is_some_and(|end| end.seqno > reached.seqno);
-        let replay = planner.finish(has_later_segments).map_err(to_error)?;
-        Ok(RestorePoint { stored, segments, replay })
+        let replay = planner.finish(&stored.manifest.name, has_later_segments).map_err(to_error)?;
+        let binlog = spool.map(BinlogSpool::finish).transpose()?.flatten();
+        Ok(RestorePoint { stored, binlog, replay, gtids })
     }
+}
+
+/// Returns whether `id` means the same transaction in every readable segment that spans it.
+fn segments_agree(repository: &BackupRepository, archived: &[BinlogSegment], id: TransactionId) -> Result<bool> {
+    let overlapping: Vec<&BinlogSegment> = archived.iter().filter(|segment| segment_spans(segment, id)).collect();
+    if overlapping.len() < 2 {
+        return Ok(true);
+    }
+    let mut fingerprints = Vec::new();
+    for segment in overlapping {
+        let mut fingerprint = IdFingerprint::new(id);
+        let read = read_segment_transactions(repository, segment, |transaction| {
+            fingerprint.push_transaction(&transaction);
+            Ok(())
+        });
+        match read {
+            Ok(()) => fingerprints.push(fingerprint),
+            Err(error) if error.is::<SegmentUnreadable>() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    fingerprints.dedup();
+    Ok(fingerprints.len() < 2)
 }
 
 fn read_segment_transactions(
     repository: &BackupRepository,
     segment: &BinlogSegment,
-    mut on_transaction: impl FnMut(&BinlogTransaction) -> Result<()>,
+    on_transaction: impl FnMut(ArchivedTransaction) -> Result<()>,
 ) -> Result<()> {
-    repository.read_object(&segment_object_key(segment), None, |reader| {
-        let (mut events, mut last) = (BinlogReader::from_start(reader)?, None::<BinlogCommitId>);
-        while let Some(event) = events.next_event()? {
-            if let BinlogEventRole::TransactionEnd(transaction) = event {
-                last = transaction.commit_id();
-                on_transaction(&transaction)?;
-            }
-        }
-        anyhow::ensure!(last == Some(segment.last), "the binlog segment's last commit does not match its file name");
-        Ok(())
-    })
+    repository.read_segment(segment, |reader| read_transactions(reader, segment, on_transaction))
 }

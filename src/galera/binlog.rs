@@ -5,6 +5,7 @@
 //!   timestamps of the surrounding events differ between members.
 //! - The XID of a commit is its Galera seqno.
 //! - A DDL statement has no XID, and consumes a GTID even if it fails.
+//! - GTIDs are not unique: the counters of members can drift apart, and any client can set `wsrep_gtid_seq_no`.
 
 use std::fmt::{self, Display};
 use std::str::FromStr;
@@ -21,7 +22,7 @@ pub const LOCAL_GTID_DOMAIN_ID: u32 = 4567;
 const QUERY_EVENT: u8 = 2;
 const FORMAT_DESCRIPTION_EVENT: u8 = 15;
 const XID_EVENT: u8 = 16;
-const TABLE_MAP_EVENT: u8 = 19;
+pub const TABLE_MAP_EVENT: u8 = 19;
 const INCIDENT_EVENT: u8 = 26;
 const XA_PREPARE_EVENT: u8 = 38;
 const GTID_EVENT: u8 = 162;
@@ -60,6 +61,68 @@ impl FromStr for Gtid {
     }
 }
 
+/// Identifies a transaction within one binlog chain. IDs are ordered as the transactions are.
+///
+/// `1234` is the commit with that Galera seqno. The binlog records no seqno for DDL, so `1234.2` is the second
+/// transaction without a seqno after that commit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TransactionId {
+    pub seqno: u64,
+    /// 0 for the commit itself.
+    pub index: u32,
+}
+
+impl From<BinlogCommitId> for TransactionId {
+    fn from(commit: BinlogCommitId) -> TransactionId {
+        TransactionId { seqno: commit.seqno, index: 0 }
+    }
+}
+
+impl Display for TransactionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.index {
+            0 => f.pad(&self.seqno.to_string()),
+            index => f.pad(&format!("{}.{index}", self.seqno)),
+        }
+    }
+}
+
+impl FromStr for TransactionId {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<TransactionId, Self::Err> {
+        let (seqno, index) = text.split_once('.').unwrap_or((text, "0"));
+        match (seqno.parse(), index.parse()) {
+            (Ok(seqno), Ok(index)) => Ok(TransactionId { seqno, index }),
+            _ => {
+                Err("expected an ID such as 1234 or 1234.2, from the first column of `galera-ctl backup transactions`")
+            }
+        }
+    }
+}
+
+/// Assigns a [`TransactionId`] to each transaction as a binlog is read in order.
+#[derive(Debug, Clone, Copy)]
+pub struct TransactionCounter {
+    last: TransactionId,
+}
+
+impl TransactionCounter {
+    /// Creates a counter for the transactions that follow the commit `after`.
+    pub fn new(after: BinlogCommitId) -> TransactionCounter {
+        TransactionCounter { last: after.into() }
+    }
+
+    /// Returns the ID of `transaction`, which must directly follow the previous one.
+    pub fn next_id(&mut self, transaction: &BinlogTransaction) -> TransactionId {
+        self.last = match transaction.seqno {
+            Some(seqno) => TransactionId { seqno, index: 0 },
+            None => TransactionId { index: self.last.index.saturating_add(1), ..self.last },
+        };
+        self.last
+    }
+}
+
 /// Identifies a commit in the binlog of any member. A forced bootstrap reuses seqnos and GTIDs, so the ID includes the
 /// time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,7 +140,7 @@ pub struct BinlogTransaction {
     pub time: Timestamp,
     /// The Galera seqno; `None` if the transaction has no XID event or no row events, as with DDL.
     pub seqno: Option<u64>,
-    /// The first words of the statement, or the first table written. Never includes values, which could be passwords.
+    /// The start of a DDL statement; empty for row changes. Never includes values, which could be passwords.
     pub summary: String,
 }
 
@@ -88,17 +151,11 @@ impl BinlogTransaction {
     }
 }
 
-impl Display for BinlogTransaction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}  {:<15}  {}", self.time, self.gtid.to_string(), self.summary)
-    }
-}
-
 /// The fixed-size header of a binlog event.
 #[derive(Debug, Clone, Copy)]
 pub struct BinlogEventHeader {
     time: Timestamp,
-    event_type: u8,
+    pub event_type: u8,
     server_id: u32,
     pub body_bytes: u64,
 }
@@ -201,10 +258,6 @@ impl TransactionAssembler {
                 true
             }
             XA_PREPARE_EVENT => true,
-            TABLE_MAP_EVENT if open.summary.is_empty() => {
-                open.summary = parse_table_name(body).unwrap_or_default();
-                false
-            }
             23..=25 | 30..=32 | 166..=171 => {
                 (open.time, self.has_rows) = (header.time, true);
                 false
@@ -231,17 +284,27 @@ fn parse_query_text(body: &[u8]) -> Option<&[u8]> {
     body.get(13 + variables + database + 1..body.len().checked_sub(4)?)
 }
 
-fn parse_table_name(body: &[u8]) -> Option<String> {
-    let name = |offset: usize| body.get(offset + 1..offset + 1 + usize::from(*body.get(offset)?));
-    let database = name(8)?;
-    Some(redacted_prefix(&[database, b".", name(10 + database.len())?].concat()))
-}
-
+/// Returns the start of a statement, without leading comments, up to its first string, number or parenthesis.
 fn redacted_prefix(text: &[u8]) -> String {
+    const MAX_CHARS: usize = 200;
     let text = String::from_utf8_lossy(text);
-    let client_text = text.split("/* generated by server").next().unwrap_or_default();
-    let plain = client_text.chars().take_while(|c| !"'\"(".contains(*c)).map(|c| if c.is_control() { ' ' } else { c });
-    plain.take(40).collect::<String>().trim().to_owned()
+    let mut statement = text.split("/* generated by server").next().unwrap_or_default().trim_start();
+    while let Some(comment) = statement.strip_prefix("/*").filter(|comment| !comment.starts_with(['!', 'M']))
+        && let Some((_, rest)) = comment.split_once("*/")
+    {
+        statement = rest.trim_start();
+    }
+    let mut prefix = String::new();
+    let mut in_backticks = false;
+    for c in statement.chars().take(MAX_CHARS) {
+        let in_word = in_backticks || prefix.ends_with(|last: char| last.is_alphanumeric() || "_$!".contains(last));
+        if "'\"(".contains(c) || c.is_ascii_digit() && !in_word {
+            break;
+        }
+        in_backticks ^= c == '`';
+        prefix.push(if c.is_control() { ' ' } else { c });
+    }
+    prefix.trim_end().to_owned()
 }
 
 #[cfg(test)]
@@ -300,10 +363,8 @@ mod tests {
     fn events_are_assembled_into_transactions() {
         let (xid, rows) = (|| (XID_EVENT, 9_u64.to_le_bytes().to_vec()), || (23, vec![]));
         let map = || (TABLE_MAP_EVENT, b"12345678\x01a\0\x02tt\0".to_vec());
-        let second_map = (TABLE_MAP_EVENT, b"12345678\x01b\0\x01u\0".to_vec());
         let cases = [
-            (vec![gtid_event(0, 12), map(), rows(), xid()], "0-1-7 at 2 Some(9) a.tt"),
-            (vec![gtid_event(0, 12), map(), second_map, rows(), xid()], "0-1-7 at 3 Some(9) a.tt"),
+            (vec![gtid_event(0, 12), map(), rows(), xid()], "0-1-7 at 2 Some(9) "),
             (vec![gtid_event(0, 41), (QUERY_COMPRESSED_EVENT, vec![])], "0-1-7 at 1 None "),
             (vec![gtid_event(0, 40), (QUERY_COMPRESSED_EVENT, vec![]), rows(), xid()], "0-1-7 at 2 Some(9) "),
             (
@@ -343,7 +404,36 @@ mod tests {
         });
     }
 
+    #[test]
+    fn statement_summary_has_table_names_and_no_values() {
+        let rows = [
+            ("DROP TABLE `cf-1`.`orders_2026`,`b` /* generated by server */", "DROP TABLE `cf-1`.`orders_2026`,`b`"),
+            ("/* user='a' */ /* b */ TRUNCATE t2", "TRUNCATE t2"),
+            ("/*!40000 ALTER TABLE t DISABLE KEYS */", "/*!40000 ALTER TABLE t DISABLE KEYS */"),
+            ("ALTER TABLE t ADD pin INT DEFAULT 4711", "ALTER TABLE t ADD pin INT DEFAULT"),
+            ("CREATE USER u IDENTIFIED BY \"secret\"", "CREATE USER u IDENTIFIED BY"),
+        ];
+        check_all_rows(rows, |(statement, summary)| assert_eq!(redacted_prefix(statement.as_bytes()), summary));
+    }
+
+    #[test]
+    fn transactions_without_a_seqno_are_numbered_after_the_last_commit() {
+        let mut counter = TransactionCounter::new(BinlogCommitId { seqno: 5, time: Timestamp(0) });
+        let gtid = Gtid { domain_id: 0, server_id: 1, sequence: 1 };
+        let ids = [None, None, Some(8), None].map(|seqno| {
+            counter.next_id(&BinlogTransaction { gtid, time: Timestamp(0), seqno, summary: String::new() }).to_string()
+        });
+        assert_eq!(ids, ["5.1", "5.2", "8", "8.1"]);
+        assert!(["0-1-42", "5.", ".1", "5.1.1", ""].iter().all(|text| text.parse::<TransactionId>().is_err()));
+    }
+
     proptest! {
+        #[test]
+        fn transaction_id_round_trips(seqno: u64, index in 0..20_u32) {
+            let id = TransactionId { seqno, index };
+            prop_assert_eq!(id.to_string().parse(), Ok(id));
+        }
+
         #[test]
         fn arbitrary_events_do_not_panic(events: Vec<(u8, Vec<u8>)>) {
             let mut assembler = TransactionAssembler::default();

@@ -6,12 +6,12 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use galera::binlog::Gtid;
+use galera::binlog::TransactionId;
 use galera::timestamp::Timestamp;
 
 use crate::cli::{examples, parse_timestamp};
 
-/// Options that select and decrypt the backups to read.
+/// Options that select, authenticate and decrypt the backups to read.
 #[derive(Debug, Args)]
 pub struct BackupSourceArgs {
     /// File with private keys from age-keygen, to decrypt backups; use /dev/stdin to keep the keys off this VM's disks
@@ -20,6 +20,15 @@ pub struct BackupSourceArgs {
     /// Read the backups of another deployment that uses the same storage
     #[arg(long, value_name = "DEPLOYMENT", global = true, display_order = 91)]
     pub from_deployment: Option<String>,
+    /// Read the backups of a cluster with another name
+    #[arg(long, value_name = "CLUSTER", global = true, display_order = 92)]
+    pub from_cluster: Option<String>,
+    /// File with the authentication keys of the backups to read, one per line
+    #[arg(long, value_name = "FILE", global = true, display_order = 93)]
+    pub authentication_key: Option<PathBuf>,
+    /// Read backups whose authentication key is lost; forged files are then not detected
+    #[arg(long, global = true, conflicts_with = "authentication_key", display_order = 94)]
+    pub no_authentication: bool,
 }
 
 /// Subcommands of `galera-ctl backup`.
@@ -27,7 +36,11 @@ pub struct BackupSourceArgs {
 pub enum BackupCommand {
     /// Take a full backup of this member
     #[command(after_help = examples(&[("Take a backup now", "galera-ctl backup take")]))]
-    Take,
+    Take {
+        /// Make this cluster the owner of a repository that belongs to another cluster name, for example after a rename
+        #[arg(long)]
+        claim_repository: bool,
+    },
     /// List the backups, newest first
     #[command(after_help = examples(&[
         ("List this deployment's backups", "galera-ctl backup list"),
@@ -57,29 +70,24 @@ pub enum BackupCommand {
         ("Show the plan for a point in time", "galera-ctl backup restore --to-time 2026-11-21T14:00+01:00"),
         (
             "Restore to just before a mistaken transaction",
-            "galera-ctl backup restore 20261121T030000Z-mysql-2 --before-gtid 0-1-42 \\\n    \
-             --stop-the-cluster --confirm-data-loss galera",
+            "galera-ctl backup restore 20261121T030000Z-mysql-2 \\\n    \
+             --before-transaction 1234.1 --stop-the-cluster --confirm-data-loss galera",
         ),
     ]))]
     Restore(RestoreArgs),
-    /// List the archived transactions with their times and GTIDs
+    /// List the archived transactions with their IDs and changes
+    ///
+    /// Each line has the transaction's ID, time and GTID, and then the start of its DDL statement or the number of rows
+    /// that it changed in each table. Column values are never shown.
     #[command(after_help = examples(&[
         ("Find a DROP TABLE", "galera-ctl backup transactions --since 2026-11-21T13:00 | grep DROP"),
+        ("Find a mistaken DELETE", "galera-ctl backup transactions --table shop.orders | grep DELETE"),
     ]))]
-    Transactions {
-        /// List the transactions after this backup; defaults to the newest suitable backup
-        backup: Option<String>,
-        /// List only transactions from this time on, in UTC or with an offset such as +02:00
-        #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
-        since: Option<Timestamp>,
-        /// Print one JSON object per transaction
-        #[arg(long)]
-        json: bool,
-    },
+    Transactions(TransactionsArgs),
     /// Print a database or some tables from a backup as SQL
     #[command(after_help = examples(&[(
         "Get one table as it was before a mistaken transaction",
-        "galera-ctl backup dump --database shop --table orders \\\n    --before-gtid 0-1-42 > orders.sql",
+        "galera-ctl backup dump --database shop --table orders \\\n    --before-transaction 1234.1 > orders.sql",
     )]))]
     Dump {
         #[command(flatten)]
@@ -90,6 +98,10 @@ pub enum BackupCommand {
         /// Dump only this table; may be repeated
         #[arg(long, value_name = "NAME")]
         table: Vec<String>,
+        /// Include the old row versions of system-versioned tables; if binlog.gtid_mode is set, the user who loads them
+        /// needs the BINLOG REPLAY privilege
+        #[arg(long)]
+        dump_history: bool,
     },
     /// Unpack a backup into a new data directory
     ///
@@ -104,6 +116,25 @@ pub enum BackupCommand {
     },
 }
 
+/// Arguments of `galera-ctl backup transactions`.
+#[derive(Debug, Clone, Args)]
+pub struct TransactionsArgs {
+    /// List the transactions after this backup; defaults to the newest suitable backup
+    pub backup: Option<String>,
+    /// List only transactions from this time on, in UTC or with an offset such as +02:00
+    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
+    pub since: Option<Timestamp>,
+    /// List only transactions up to and including this second
+    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
+    pub until: Option<Timestamp>,
+    /// List only transactions that change this table, given as TABLE or DATABASE.TABLE
+    #[arg(long, value_name = "NAME")]
+    pub table: Option<String>,
+    /// Print one JSON object per transaction
+    #[arg(long)]
+    pub json: bool,
+}
+
 /// Arguments that select a backup and a recovery target.
 #[derive(Debug, Clone, Default, Args)]
 pub struct RestorePointArgs {
@@ -112,15 +143,18 @@ pub struct RestorePointArgs {
     /// Apply binlogs up to and including this second, in UTC or with an offset such as +02:00
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp, group = "target")]
     pub to_time: Option<Timestamp>,
-    /// Apply binlogs up to and including this transaction
-    #[arg(long, value_name = "GTID", group = "target")]
-    pub to_gtid: Option<Gtid>,
+    /// Apply binlogs up to and including this transaction; `galera-ctl backup transactions` lists the IDs
+    #[arg(long, value_name = "ID", group = "target")]
+    pub to_transaction: Option<TransactionId>,
     /// Apply binlogs up to, but not including, this transaction
-    #[arg(long, value_name = "GTID", group = "target")]
-    pub before_gtid: Option<Gtid>,
+    #[arg(long, value_name = "ID", group = "target")]
+    pub before_transaction: Option<TransactionId>,
     /// Apply all archived binlogs
     #[arg(long, group = "target")]
     pub to_end: bool,
+    /// Leave out this transaction on the way to the recovery target; may be repeated
+    #[arg(long, value_name = "ID", requires = "target")]
+    pub skip_transaction: Vec<TransactionId>,
 }
 
 /// Arguments of `galera-ctl backup restore`: the restore point and the operator's confirmations.
@@ -137,4 +171,7 @@ pub struct RestoreArgs {
     /// Restore without this unreachable or removed member; repeat for each one
     #[arg(long, value_name = "MEMBER")]
     pub accept_missing: Vec<String>,
+    /// Print the plan as one JSON document
+    #[arg(long, conflicts_with = "confirm_data_loss")]
+    pub json: bool,
 }

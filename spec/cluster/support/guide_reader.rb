@@ -49,7 +49,7 @@ class GuideReader
   def read_only?(block) = block.code.match?(/^galera-ctl (status|backup list|backup transactions|sql -e 'SELECT).*\n\z/)
 
   # Cuts a long progress log down to its last message.
-  def shorten(output) = output.lines.size > 40 ? "[...]\n#{output[output.rindex(/^\S/)..]}" : output
+  def shorten(output) = output.lines.size > 55 ? "[...]\n#{output[output.rindex(/^\S/)..]}" : output
 
   def run_until(block, pattern)
     output = run_block(block)

@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 
 use galera::timestamp::format_duration_ms;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
+use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::backup::restore_rules::{
     cluster_state_uuid, data_discarded_by_restore, disk_bytes_for_restore, possibly_serving_members,
     removed_members_with_possible_commits, uncontrollable_members,
@@ -11,8 +12,10 @@ use protocol::backup::restore_rules::{
 use protocol::format::format_bytes;
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
+use serde_json::{Value, json};
 
-use super::{format_gtid_and_time, format_labeled_line, format_restore_point, render_backup_details};
+use super::json::{recovery_window_to_json, transaction_to_json};
+use super::{format_labeled_line, format_non_innodb_warning, render_backup_details, render_target_transactions};
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan};
 
 /// Description of a pending restore: the backup, the data to be discarded, the disk space and the steps.
@@ -21,33 +24,47 @@ pub struct RestorePreview<'a> {
     /// Name of the member that restores the backup and bootstraps the cluster.
     pub local_member: &'a str,
     pub backup: &'a StoredBackup,
+    pub target: RecoveryTarget,
     pub replay: &'a ReplayPlan,
+    pub window: Option<&'a RecoveryWindow>,
     pub peers: &'a [PeerStatus],
 }
 
 impl Display for RestorePreview<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RestorePreview { cluster, local_member: local_name, backup, replay, peers } = self;
+        let RestorePreview { cluster, local_member: local_name, backup, target, replay, window, peers } = self;
         let mut lines = vec!["What is restored".to_owned(), format_labeled_line("Backup", &backup.manifest.name)];
         lines.extend(render_backup_details(backup));
-        let logs = replay
-            .last_applied
-            .as_ref()
-            .map(|last| format!("{} transactions, up to {}", replay.applied, format_gtid_and_time(last)));
-        lines.push(format_labeled_line("Binlogs", logs.as_deref().unwrap_or("none are applied")));
+        let logs = match replay.applied {
+            0 => "none are applied".into(),
+            1 => "1 transaction is applied".into(),
+            applied => format!("{applied} transactions are applied"),
+        };
+        lines.push(format_labeled_line("Binlogs", &logs));
+        let non_innodb = format_non_innodb_warning(&backup.manifest.non_innodb_tables);
+        lines.extend(non_innodb.map(|warning| format_labeled_line("WARNING", &warning)));
+        lines.push("\nRecovery target".into());
+        lines.push(render_target_transactions(&backup.manifest, *target, replay));
+        if let Some(window) = window {
+            lines.push("\nRecovery window".into());
+            lines.push(format_labeled_line("Window", &window.to_string()));
+            lines.extend(window.breaks.iter().map(|reason| format_labeled_line("Broken", &reason.to_string())));
+        }
+        if let Some(further) = self.window_that_reaches_further() {
+            let RecoveryWindow { backup: name, to, .. } = further;
+            let advice = format!("backup {name} reaches further, to {to} UTC: `{}`", furthest_restore_command(further));
+            lines.push(format_labeled_line("NOTE", &advice));
+        }
         lines.push("\nWhat is discarded (each member quarantines its current data)".into());
-        lines.extend(
-            replay
-                .first_discarded
-                .as_ref()
-                .map(|next| format_labeled_line("First", &format!("{}: {}", format_gtid_and_time(next), next.summary))),
-        );
         lines.extend(peers.iter().map(|peer| {
             format_labeled_line(
                 &peer.member.name,
                 &data_discarded_by_restore(peer, &backup.manifest, replay.last_seqno).to_string(),
             )
         }));
+        for skipped in &replay.skipped {
+            lines.push(format_labeled_line("Also", &format!("the skipped transaction {}", skipped.id)));
+        }
         if !possibly_serving_members(peers).is_empty() {
             lines.push(format_labeled_line("Also", "everything that clients commit until the members are stopped"));
         }
@@ -82,16 +99,62 @@ impl Display for RestorePreview<'_> {
 }
 
 impl RestorePreview<'_> {
+    /// Returns the recovery window if it ends later than this restore does, unless the operator has chosen the earlier
+    /// point with a time or a transaction.
+    fn window_that_reaches_further(&self) -> Option<&RecoveryWindow> {
+        let manifest = &self.backup.manifest;
+        let backup_time = manifest.chain_position.as_ref().map_or(manifest.finished_at, |point| point.time);
+        let reached = self.replay.last_applied.as_ref().map_or(backup_time, |last| last.time.max(backup_time));
+        self.window.filter(|window| match self.target {
+            RecoveryTarget::Backup => window.to > reached,
+            RecoveryTarget::EndOfLogs => window.to > reached && window.backup != manifest.name,
+            RecoveryTarget::Time(_) | RecoveryTarget::Transaction(_) | RecoveryTarget::BeforeTransaction(_) => false,
+        })
+    }
+
+    /// Returns the plan for `--json`. `options` are extra arguments for the confirm command.
+    pub fn to_json(&self, options: &[String]) -> Value {
+        let manifest = &self.backup.manifest;
+        let member_to_json = |peer: &PeerStatus| {
+            json!({
+                "name": peer.member.name,
+                "discarded": data_discarded_by_restore(peer, manifest, self.replay.last_seqno).to_string(),
+                "free_bytes": peer.observation().and_then(|observation| observation.host.free_bytes),
+            })
+        };
+        json!({
+            "cluster": self.cluster,
+            "backup": manifest.name,
+            "backup_verified": self.backup.verified_restore_secs().is_some(),
+            "non_innodb_tables": manifest.non_innodb_tables,
+            "transactions_applied": self.replay.applied,
+            "last_applied": self.replay.last_applied.as_ref().map(transaction_to_json),
+            "first_left_out": self.replay.first_discarded.as_ref().map(transaction_to_json),
+            "skipped": self.replay.skipped.iter().map(transaction_to_json).collect::<Vec<_>>(),
+            "recovery_window": self.window.map(recovery_window_to_json),
+            "backup_that_reaches_further": self.window_that_reaches_further().map(|window| &window.backup),
+            "members": self.peers.iter().map(member_to_json).collect::<Vec<_>>(),
+            "disk_bytes_needed": disk_bytes_for_restore(manifest.data_bytes),
+            "confirm_command": self.confirm_arguments(options).join(" "),
+        })
+    }
+
     /// Renders the command line that confirms and runs this restore. `options` are extra arguments to include.
-    pub fn render_confirm_command(&self, target: RecoveryTarget, options: &[String]) -> String {
+    pub fn render_confirm_command(&self, options: &[String]) -> String {
+        let command = self.confirm_arguments(options).join(" \\\n    ");
+        format!("Nothing was changed. To restore, run as root on this VM:\n  {command}")
+    }
+
+    fn confirm_arguments(&self, options: &[String]) -> Vec<String> {
         let mut args = vec![format!("{BACKUP_COMMAND} restore {}", self.backup.manifest.name)];
-        args.extend(match target {
+        args.extend(match self.target {
             RecoveryTarget::Backup => None,
             RecoveryTarget::EndOfLogs => Some("--to-end".to_owned()),
             RecoveryTarget::Time(time) => Some(format!("--to-time {}", time.to_string().replace(' ', "T"))),
-            RecoveryTarget::Gtid(gtid) => Some(format!("--to-gtid {gtid}")),
-            RecoveryTarget::BeforeGtid(gtid) => Some(format!("--before-gtid {gtid}")),
+            RecoveryTarget::Transaction(id) => Some(format!("--to-transaction {id}")),
+            RecoveryTarget::BeforeTransaction(id) => Some(format!("--before-transaction {id}")),
         });
+        args.extend(self.replay.skipped.iter().map(|skipped| format!("--skip-transaction {}", skipped.id)));
         args.extend_from_slice(options);
         let excluded = [uncontrollable_members(self.peers), removed_members_with_possible_commits(self.peers)].concat();
         args.extend(
@@ -99,11 +162,20 @@ impl RestorePreview<'_> {
         );
         args.extend((!possibly_serving_members(self.peers).is_empty()).then(|| "--stop-the-cluster".to_owned()));
         args.push(format!("--confirm-data-loss {}", self.cluster));
-        format!("Nothing was changed. To restore, run as root on this VM:\n  {}", args.join(" \\\n    "))
+        args
     }
+}
+
+/// Returns the command that plans a restore to the end of `window`.
+fn furthest_restore_command(window: &RecoveryWindow) -> String {
+    let target = if window.has_binlogs { " --to-end" } else { "" };
+    format!("{BACKUP_COMMAND} restore {}{target}", window.backup)
 }
 
 /// Returns the text recorded as the proof of the epoch that a restore starts.
 pub fn restore_proof_text(backup: &BackupManifest, replay: &ReplayPlan) -> String {
-    format!("Restored: {}", format_restore_point(backup, replay))
+    let mut text = format!("Restored: backup {} at {}", backup.name, backup.position);
+    text.extend(replay.last_applied.as_ref().map(|last| format!(", and binlogs up to {last}")));
+    text.extend(replay.skipped.iter().map(|skipped| format!(", without transaction {}", skipped.id)));
+    text
 }

@@ -26,32 +26,21 @@ fn restored_member(before: [Observation; 3]) -> Observation {
 }
 
 fn backup_summary(name: &str, position: Position, verified: bool) -> BackupSummary {
-    BackupSummary { name: name.into(), position, age_secs: 1, verified, has_chain_position: true }
+    BackupSummary {
+        name: name.into(),
+        position,
+        age_secs: 1,
+        verified,
+        broken_tables: Vec::new(),
+        has_chain_position: true,
+        is_dated_in_future: false,
+    }
 }
 
 fn with_backups(observation: Observation, backups: Vec<BackupSummary>) -> Observation {
     observation.with(|observation| {
         observation.host.backup_status = Some(Box::new(MemberBackupStatus { backups, ..MemberBackupStatus::default() }))
     })
-}
-
-#[test]
-fn gtid_ambiguous_across_state_uuids_requires_a_backup_name() {
-    let all = stored_backups("5h 1 2");
-    let rows = [
-        (RecoveryTarget::BeforeGtid(gtid(7)), Some("5")),
-        (RecoveryTarget::Gtid(gtid(7)), Some("5")),
-        (RecoveryTarget::Gtid(gtid(4)), None),
-        (RecoveryTarget::Time(time(7)), None),
-        (RecoveryTarget::EndOfLogs, None),
-    ];
-    check_all_rows(rows, |(target, rival)| {
-        assert_eq!(
-            target.rival_backup_with_other_state_uuid(&all).map(|item| &*item.manifest.name),
-            rival,
-            "{target:?}"
-        )
-    });
 }
 
 #[test]

@@ -1,0 +1,159 @@
+# frozen_string_literal: true
+
+require 'time'
+require_relative 'support/backup_helpers'
+
+RSpec.describe 'recovery targets', type: :cluster do
+  include BackupHelpers
+  unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
+  ClusterSpec.with_lab(self, 'target', nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled))
+
+  # Runs a backup command, and repeats it while an automatic backup or verification is running.
+  def run(*args)
+    result = nil
+    wait('the backup job to be idle', 120) { (result = backup(0, *args)).status != 3 || !sleep(1) }
+    result
+  end
+
+  def new_backup = expect_success(run('take')).text[/Taken: ([^,]+)/, 1]
+  def transactions(*args) = backup(0, 'transactions', *args, '--json').out.lines.map { |line| JSON.parse(line) }
+  def insert(ids) = rows(0, ids.map { |id| "INSERT INTO #{database}.t VALUES (#{id})" }.join('; '))
+  def dump(*args) = expect_success(run('dump', *args, '--database', database, '--table', 't'))
+  def ids_in(dump) = dump.out.scan(/\((\d+)\)[,;]$/).flatten.map(&:to_i)
+  def seqno = value(0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_last_committed'").to_i
+
+  # Waits until everything is archived, without relying on GTIDs. Returns the transactions after the backup `name`.
+  def archived(name)
+    marker = "marker_#{SecureRandom.hex(4)}"
+    rows(0, "CREATE TABLE #{database}.#{marker} (i INT PRIMARY KEY)")
+    listed = []
+    wait('the binlogs to be archived') { sleep(0.5) && (listed = transactions(name)).any? { |entry| entry['summary'].include?(marker) } }
+    listed
+  end
+
+  def id_of(text, listed) = listed.find { |entry| entry['summary'].include?(text) }.fetch('id')
+
+  let(:database) { "db_#{SecureRandom.hex(3)}" }
+  let!(:name) do
+    rows(0, "CREATE DATABASE #{database}; CREATE TABLE #{database}.t (id INT PRIMARY KEY)")
+    new_backup
+  end
+
+  it 'stops at the named transaction although a client has made its GTID occur twice' do
+    insert(1..10)
+    reused = gtid[/\d+$/].to_i
+    rows(0, "SET wsrep_gtid_seq_no = 18446744073709551615; INSERT INTO #{database}.t VALUES (11); INSERT INTO #{database}.t VALUES (12)")
+    rows(0, "SET wsrep_gtid_seq_no = #{reused - 1}; INSERT INTO #{database}.t VALUES (13); DROP TABLE #{database}.t")
+    listed = archived(name)
+    expect(listed.count { |entry| entry['gtid'] == "0-1-#{reused}" }).to eq(2)
+    mistake = id_of('DROP TABLE', listed)
+
+    before = dump(name, '--before-transaction', mistake)
+    expect(ids_in(before)).to eq([*1..13])
+    last = mistake[/\d+/]
+    boundary = /Last applied transaction #{last} at .* INSERT #{database}.t \(1 row\) First left out transaction #{mistake} at .* DROP TABLE/
+    expect(error_text(before)).to match(boundary)
+    expect(error_text(expect_success(run('unpack', name, '--to-transaction', last)))).to match(boundary)
+    expect(run('restore', name, '--to-transaction', last).text).to match(boundary)
+    expect(status_and_error(run('restore', name, '--to-transaction', "#{last}.9"))).to match([1, /no transaction #{last}.9/])
+  end
+
+  it 'lists the kind of change, every table and row counts, and no values' do
+    columns = {
+      'TINYINT' => 1, 'SMALLINT' => 1, 'MEDIUMINT' => 1, 'BIGINT' => 1, 'FLOAT' => 1, 'DOUBLE' => 1, 'DECIMAL(30,7)' => 1, 'BIT(11)' => 1, 'BIT(8)' => 1,
+      'YEAR' => 2026, 'DATE' => 'NOW()', 'TIME(3)' => 'NOW()', 'DATETIME(6)' => 'NOW()', 'TIMESTAMP NULL' => 'NOW()', 'INT' => 'NULL',
+      'CHAR(6)' => "'secret'", 'CHAR(200) CHARSET utf8mb4' => "'secret'", 'VARCHAR(9)' => "'secret'", 'VARCHAR(300)' => "'secret'",
+      'VARCHAR(300) COMPRESSED' => "REPEAT('a', 200)", 'TEXT COMPRESSED' => "REPEAT('a', 200)", 'LONGBLOB' => "REPEAT('a', IF(seq = 7, 200000, 9))",
+      "ENUM('a')" => "'a'", "SET('a')" => "'a'", 'JSON' => "'{}'", 'POINT' => 'POINT(1, 1)', 'UUID' => 'UUID()', 'INET6' => "'::1'"
+    }
+    rows(0, <<~SQL)
+      USE #{database};
+      CREATE TABLE parent (id INT PRIMARY KEY, #{columns.keys.each_with_index.map { |type, i| "c#{i} #{type}" }.join(', ')});
+      CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE);
+      CREATE TRIGGER audit AFTER INSERT ON parent FOR EACH ROW INSERT INTO t VALUES (NEW.id);
+      INSERT INTO parent SELECT seq, #{columns.values.join(', ')} FROM seq_1_to_300;
+      UPDATE parent SET c0 = 2 WHERE id <= 20;
+      DO SLEEP(1.1)
+    SQL
+    time = Time.now.getlocal('-09:30') - 1
+    rows(0, "DELETE FROM #{database}.parent WHERE id > 100")
+    summaries = archived(name).map { |entry| entry['summary'].gsub("#{database}.", '') }
+    expect(summaries).to include('INSERT parent (300 rows), INSERT t (300 rows)', 'UPDATE parent (20 rows)', 'DELETE parent (200 rows)')
+
+    kinds = ->(*filter) { transactions(name, '--table', "#{database}.parent", *filter).map { |entry| entry['summary'][/\w+/] } }
+    expect(kinds.call).to eq(%w[CREATE CREATE INSERT UPDATE DELETE])
+    expect(kinds.call('--until', time.iso8601(3))).to eq(%w[CREATE CREATE INSERT UPDATE])
+    text = backup(0, 'transactions', name).out
+    expect(text).to match(/^\d+ +\d{4}-\S+ \S+ +0-1-\d+ +DELETE #{database}.parent \(200 rows\)$/)
+    expect(text).not_to include('secret')
+  end
+
+  it 'names the backup in the advice for an unreachable target, and the backup that reaches further' do
+    insert(1..3)
+    archived(name)
+    lab.monit(0, 'stop', 'backup')
+    wait('the backup job to stop') { !lab.exec(0, 'pgrep', '-x', 'galera-backup').ok? }
+    in_gap = (Time.now.utc + 1).iso8601
+    rows(0, "DO SLEEP(2); DELETE FROM #{database}.t; FLUSH BINARY LOGS")
+    wait('the binlogs to be purged') { rows(0, 'PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 HOUR; SHOW BINARY LOGS').size == 1 }
+    newer = new_backup
+
+    advice = error_text(run('restore', '--to-time', in_gap))[/To restore up to there, \w+ `([^`]*)`/, 1]
+    expect(ids_in(dump(*advice.split))).to eq([1, 2, 3])
+    expect(run('restore', name, '--to-end').text).to include('recoverable from', "backup #{newer} reaches further")
+    expect(run('restore', '--to-end').text).to include("Backup #{newer}").and(satisfy { |text| !text.include?('reaches further') })
+  ensure
+    lab.monit(0, 'start', 'backup')
+  end
+
+  it 'skips a transaction, and after the restore asks for the backup only if an ID is ambiguous' do
+    start = seqno
+    insert(1..40)
+    rows(0, "TRUNCATE #{database}.t")
+    insert(41..42)
+    listed = archived(name)
+    mistake, last = id_of('TRUNCATE', listed), listed.last.fetch('id')
+    new_backup
+    expect(status_and_error(run('restore', name, '--before-transaction', mistake, '--skip-transaction', mistake))).to match([1, /cannot skip/])
+
+    # The newest backup contains the mistake, so the plan must use the previous one.
+    target = ['--to-end', '--skip-transaction', mistake]
+    plan = JSON.parse(expect_success(run('restore', *target, '--json')).out)
+    expect(plan).to include('backup' => name, 'skipped' => [include('id' => mistake)], 'recovery_window' => include('from', 'to'))
+    expect(expect_success(run(*command_from_plan(run('restore', *target)))).text).to include("without transaction #{mistake}")
+    wait_healthy
+    expect(value(0, "SELECT COUNT(*) FROM #{database}.t")).to eq('42')
+
+    newer = new_backup
+    insert(100..(100 + [start - seqno, 0].max + 5))
+    reused = archived(newer).last.fetch('id')
+    expect(status_and_error(run('restore', '--before-transaction', reused))).to match([1, /ambiguous.*#{newer}/])
+    expect(run('restore', newer, '--before-transaction', reused).text).to include("First left out transaction #{reused} at")
+    expect(run('restore', '--before-transaction', last).text).to include("Backup #{name}")
+  end
+end
+
+RSpec.describe 'recovery targets if the members count GTIDs differently', type: :cluster do
+  include BackupHelpers
+  ClusterSpec.with_lab(self, 'target', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC, rebuild_on_failure: false)
+
+  def listed = backup(0, 'transactions', '--json').out.lines.map { |line| JSON.parse(line) }
+  def find_archived(text) = wait("#{text} to be archived") { sleep(0.5) && listed.find { |entry| entry['summary'].include?(text) } }
+
+  it 'stops at the named transaction after another member has taken over archiving' do
+    rows(1, 'CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY)')
+    # Without a binlog, this statement consumes a GTID on every member except the one that runs it.
+    rows(1, "USE shop; CREATE TEMPORARY TABLE pattern (id INT PRIMARY KEY); #{'CREATE TABLE report LIKE pattern; DROP TABLE report; ' * 20}")
+    lab.deploy(ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
+    wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }
+    rows(0, "#{(1..30).map { |id| "INSERT INTO shop.orders VALUES (#{id}); " }.join}CREATE TABLE shop.marker (id INT PRIMARY KEY)")
+    find_archived('shop.marker')
+    [0, 2].each { |i| lab.monit(i, 'stop', 'backup') }
+    wait('only mysql/1 to run the backup job') { [0, 2].none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-backup').ok? } }
+    rows(0, 'DROP TABLE shop.orders')
+    mistake = find_archived('DROP TABLE')
+    expect(listed.count { |entry| entry['gtid'] == mistake['gtid'] }).to eq(2)
+    dump = wait('the backup job to be idle') { backup(0, 'dump', '--before-transaction', mistake.fetch('id'), '--database', 'shop').then { |result| result if result.status != 3 } }
+    expect(expect_success(dump).out.scan(/\(\d+\)[,;]$/).size).to eq(30)
+  end
+end

@@ -1,8 +1,9 @@
 //! Safeguards for long-running I/O: stall timeouts, a disk space reserve, child processes that die with their parent,
 //! and stream hashing. A network file system, a disk or a server lock can block indefinitely.
 
-use std::io::{self, Read, Write};
-use std::path::Path;
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
@@ -50,6 +51,40 @@ pub(crate) fn ensure_disk_reserve(dir: &Path) -> Result<()> {
         io::Error::new(io::ErrorKind::StorageFull, "the member's data disk is nearly full")
     );
     Ok(())
+}
+
+/// A file that checks [`ensure_disk_reserve`] before every write. Wrap it in a large buffer.
+pub(crate) struct DiskReserveWriter {
+    file: File,
+    dir: PathBuf,
+}
+
+impl DiskReserveWriter {
+    /// Wraps `file`, which must be on the same disk as `dir`.
+    pub(crate) fn new(file: File, dir: &Path) -> DiskReserveWriter {
+        DiskReserveWriter { file, dir: dir.to_owned() }
+    }
+
+    pub(crate) fn into_file(self) -> File {
+        self.file
+    }
+}
+
+impl Write for DiskReserveWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        ensure_disk_reserve(&self.dir).map_err(io::Error::other)?;
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+impl Seek for DiskReserveWriter {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.file.seek(position)
+    }
 }
 
 /// Enlarges a pipe's buffer so that its reader and writer can work concurrently. Failure only costs speed and is
@@ -111,6 +146,11 @@ impl<S> HashingStream<S> {
             return Err(io::Error::other(reason.clone()));
         }
         call(&mut self.stream).inspect_err(|e| self.first_error = Some(e.to_string()))
+    }
+
+    /// Returns the first I/O error of the inner stream.
+    pub(crate) fn first_error(&self) -> Option<&str> {
+        self.first_error.as_deref()
     }
 
     /// Returns the inner stream, the number of bytes transferred, and their SHA-256 in hex.

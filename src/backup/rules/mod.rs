@@ -4,6 +4,7 @@
 //! - [`recovery_target`]: which archived transactions a restore applies.
 
 pub mod recovery_target;
+pub mod restored_gtids;
 pub mod task_assignment_and_schedule;
 #[cfg(test)]
 pub mod tests;

@@ -4,97 +4,143 @@
 //! a comment, so any user who can create a table could run arbitrary SQL as the administrator. The client also aborts
 //! at a `DROP` of two tables if one of them did not exist.
 
+use std::fmt::{self, Display};
 use std::fs::{self, File};
-use std::io::{BufWriter, Seek, Write};
-use std::path::Path;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use galera::binlog::{BINLOG_MAGIC, BinlogEventRole, Gtid};
-use host::progress_meter::ProgressMeter;
+use anyhow::{Context, Result, bail, ensure};
+use galera::binlog::{BINLOG_MAGIC, BinlogCommitId, TransactionId};
+use galera::timestamp::Timestamp;
+use host::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::quote_literal;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
-use crate::binlog_reader::BinlogReader;
+use crate::archived_transaction::read_transactions;
 use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::ensure_disk_reserve;
-use crate::repository::segment_object_key;
+use crate::io_guards_and_hashing::DiskReserveWriter;
+use crate::relay_log::{RelayLogWriter, parse_applied_count};
 use crate::restore_point::RestorePoint;
 use crate::scratch_server::ScratchServer;
+use crate::segment_fetcher::SpooledBinlog;
 use crate::unpack_and_prepare::PreparedDatadir;
 
-/// Size of the relay log that is written and applied in one batch. A batch may exceed it by one segment.
+/// Size of the relay log that is written and applied in one batch. A batch may exceed it by one transaction.
 const RELAY_BATCH_BYTES: u64 = 512 << 20;
 /// Subdirectory of the data directory that holds the relay log. The name cannot collide with a database directory.
 const RELAY_DIR: &str = "#relay";
 const RELAY_LOG_FILE: &str = "relay.000001";
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Errors that are not the transaction's fault: none (the SQL thread was stopped), failed I/O, and lack of memory or
+/// disk space. Skipping the transaction would be the wrong remedy.
+const SERVER_ERRORS: [u16; 10] = [0, 2, 3, 5, 1021, 1026, 1037, 1038, 1041, 1114];
 
-/// Applies the transactions selected by `point` to `data`, and fails at the first one that cannot be applied. No server
-/// may be running on `data`, and none is left running.
-pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, point: &RestorePoint) -> Result<()> {
-    let (wanted, mut transactions_read) = (point.replay.skipped..point.replay.skipped + point.replay.applied, 0_u64);
-    let should_copy = |event: &BinlogEventRole, transactions_read| match event {
-        BinlogEventRole::TransactionStart | BinlogEventRole::TransactionBody | BinlogEventRole::TransactionEnd(_) => {
-            wanted.contains(&transactions_read)
-        }
-        other => *other == BinlogEventRole::FormatDescription,
-    };
-    let (dir, mut segments, mut applied) = (data.path.join(RELAY_DIR), point.segments.iter().peekable(), None);
-    while segments.peek().is_some() {
-        let (done, total) = (transactions_read.max(wanted.start) - wanted.start, point.replay.applied);
-        let _meter = ProgressMeter::start(move || format!("Applying binlogs: {done} of {total} transactions done"));
-        fs::create_dir(&dir).with_context(|| format!("could not create {}", dir.display()))?;
-        let (mut writer, mut last) = (BufWriter::new(File::create(dir.join(RELAY_LOG_FILE))?), None);
-        writer.write_all(&BINLOG_MAGIC)?;
-        while writer.stream_position()? < RELAY_BATCH_BYTES
-            && let Some(segment) = segments.next()
-        {
-            ensure_disk_reserve(&dir)?;
-            context.repository.read_object(&segment_object_key(segment), None, |reader| {
-                let mut events = BinlogReader::from_start(reader)?;
-                while let Some(event) =
-                    events.copy_next_event_if(&mut writer, |event| should_copy(event, transactions_read))?
-                {
-                    if let BinlogEventRole::TransactionEnd(transaction) = event {
-                        last = wanted.contains(&transactions_read).then_some(transaction.gtid).or(last);
-                        transactions_read += 1;
-                    }
-                }
-                Ok(())
-            })?;
-        }
-        writer.flush()?;
-        last.map(|last| apply_relay_log(context, data, &dir, last)).transpose()?;
-        applied = last.or(applied);
-        fs::remove_dir_all(&dir).with_context(|| format!("could not remove {}", dir.display()))?;
+/// Error for an archived transaction that the scratch server cannot apply. Retrying does not help.
+#[derive(Debug)]
+pub(crate) struct ReplayFailed {
+    pub transaction: TransactionId,
+    pub time: Timestamp,
+    /// The last commit that was replayed before the failure; `None` if there was none.
+    pub last_applied: Option<BinlogCommitId>,
+    /// The transaction's redacted summary and MariaDB's error number with its meaning. Never contains row values.
+    pub reason: String,
+    /// Name of the backup. After a restore, the ID may be ambiguous without it.
+    backup: String,
+    server_log: PathBuf,
+}
+
+impl Display for ReplayFailed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ReplayFailed { transaction, time, reason, backup, server_log, .. } = self;
+        write!(
+            f,
+            "transaction {transaction} at {time} UTC cannot be replayed: {reason}. The server's message is in {}. To \
+             restore without this transaction, specify backup {backup} and add `--skip-transaction {transaction}`",
+            server_log.display()
+        )
     }
-    ensure!(
-        applied == point.replay.last_applied.as_ref().map(|transaction| transaction.gtid),
-        "the archived binlogs have changed since the restore was planned"
-    );
+}
+
+impl std::error::Error for ReplayFailed {}
+
+/// Applies the transactions selected by `point` to `data`, and fails with [`ReplayFailed`] at the first one that cannot
+/// be applied. No server may be running on `data`, and none is left running.
+pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, point: &RestorePoint) -> Result<()> {
+    let plan = &point.replay;
+    if plan.applied == 0 {
+        return Ok(());
+    }
+    let binlog = point.binlog.as_ref().context("the binlogs were not spooled for a replay")?;
+    let applied = Arc::new(AtomicU64::new(0));
+    let _meter =
+        ProgressMeter::with_estimate("Applying binlogs", WorkUnit::Items("transactions"), &applied, plan.applied);
+    let dir = data.path.join(RELAY_DIR);
+    let mut relay_logs = RelayLogWriter::new(binlog.read_from_start()?, binlog.span.after, plan)?;
+    while relay_logs.transactions_written() < plan.applied {
+        let file = context
+            .with_tool_file_access(|| create_relay_log(&dir))
+            .with_context(|| format!("could not create {}", dir.display()))?;
+        relay_logs
+            .write_next(DiskReserveWriter::new(file, context.spool_dir()), RELAY_BATCH_BYTES)
+            .context("could not write the relay log")?;
+        let error = apply_relay_log(context, data, &dir, &applied)?;
+        let applied = applied.load(Ordering::Relaxed);
+        if let Some(error) = error {
+            bail!(identify_failure(context, point, binlog, applied, error)?);
+        }
+        let written = relay_logs.transactions_written();
+        ensure!(applied == written, "the temporary server applied {applied} of {written} transactions");
+        context
+            .with_tool_file_access(|| Ok(fs::remove_dir_all(&dir)?))
+            .with_context(|| format!("could not remove {}", dir.display()))?;
+    }
     Ok(())
 }
 
-fn apply_relay_log(context: &BackupContext, data: &PreparedDatadir, dir: &Path, last: Gtid) -> Result<()> {
-    let at = dir.display();
-    fs::write(dir.join("relay.index"), format!("{at}/{RELAY_LOG_FILE}\n"))?;
-    let options = [
-        &format!("--relay-log={at}/relay"),
-        &format!("--relay-log-info-file={at}/relay.info"),
-        &format!("--master-info-file={at}/master.info"),
-        // A replica skips events that carry its own server ID, so use an ID that no member has.
-        "--server-id=4294967295",
-    ];
-    let mut server = ScratchServer::start_with_options(context, data, &options)?;
-    server.with_connection(move |server| run_sql_thread_until(server, last))?;
-    server.stop()
+/// Creates `dir` with a relay log index, and returns the empty relay log.
+fn create_relay_log(dir: &Path) -> Result<File> {
+    fs::create_dir(dir)?;
+    let path = dir.join(RELAY_LOG_FILE);
+    writeln!(File::create_new(dir.join("relay.index"))?, "{}", path.display())?;
+    Ok(File::create_new(path)?)
 }
 
-fn run_sql_thread_until(server: &mut Conn, last: Gtid) -> Result<()> {
+/// Applies the relay log in `dir`, and keeps `applied` at the number of transactions applied since the replay started.
+/// Returns MariaDB's error number if the SQL thread stops early.
+fn apply_relay_log(
+    context: &BackupContext,
+    data: &PreparedDatadir,
+    dir: &Path,
+    applied: &Arc<AtomicU64>,
+) -> Result<Option<u16>> {
+    let dir = dir.display();
+    let options = [
+        &format!("--relay-log={dir}/relay"),
+        &format!("--relay-log-info-file={dir}/relay.info"),
+        &format!("--master-info-file={dir}/master.info"),
+        // A replica skips events that carry its own server ID, so use an ID that no member has.
+        "--server-id=4294967295",
+        // Other members log `CREATE ROLE` without its creator, so the replay does not grant the role to that user. A
+        // later `REVOKE` then fails with this error, although the result is what the statement asked for.
+        "--slave-skip-errors=1962",
+    ];
+    let mut server = ScratchServer::start_with_options(context, data, &options)?;
+    let applied = Arc::clone(applied);
+    let error = server.with_connection(move |server| run_sql_thread(server, &applied))?;
+    if error.is_none() {
+        server.stop()?;
+    }
+    Ok(error)
+}
+
+fn run_sql_thread(server: &mut Conn, applied: &AtomicU64) -> Result<Option<u16>> {
     let read_slave_pos =
         |server: &mut Conn| server.query_first::<String, _>("SELECT @@gtid_slave_pos").map(Option::unwrap_or_default);
-    let before = read_slave_pos(server)?;
+    let original_slave_pos = read_slave_pos(server)?;
     // Only the SQL thread is started, so the server never connects to this host.
     let log = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", quote_literal(RELAY_LOG_FILE), BINLOG_MAGIC.len());
     server.query_drop(format!("CHANGE MASTER TO MASTER_HOST = 'nobody.invalid', MASTER_USE_GTID = no, {log}"))?;
@@ -102,21 +148,84 @@ fn run_sql_thread_until(server: &mut Conn, last: Gtid) -> Result<()> {
     loop {
         let status: Row = server.query_first("SHOW SLAVE STATUS")?.context("SHOW SLAVE STATUS returned no row")?;
         let field = |name: &str| status.get_opt::<String, _>(name).and_then(Result::ok).unwrap_or_default();
-        // Report only the error number, because the message may contain client data.
-        let (error, applied_gtids) = (field("Last_SQL_Errno"), read_slave_pos(server)?);
-        ensure!(
-            field("Slave_SQL_Running") == "Yes",
-            "the binlogs cannot be applied after GTID '{applied_gtids}': MariaDB error {error}"
-        );
+        // Read after the status, so that the count is final if the SQL thread has stopped.
+        if let Some(count) = parse_applied_count(&read_slave_pos(server)?) {
+            applied.store(count, Ordering::Relaxed);
+        }
+        if field("Slave_SQL_Running") != "Yes" {
+            // Only the number is used, because the message may contain client data.
+            return Ok(Some(field("Last_SQL_Errno").parse().context("the server reported no error number")?));
+        }
         if field("Slave_SQL_Running_State").contains("has read all relay log") {
-            ensure!(
-                applied_gtids.split(',').any(|gtid| gtid == last.to_string()),
-                "the binlogs end with GTID {last}, but replay stopped at '{applied_gtids}'"
-            );
             break;
         }
-        std::thread::sleep(Duration::from_millis(100));
+        std::thread::sleep(POLL_INTERVAL);
     }
-    let cleanup = ["STOP SLAVE", "RESET SLAVE ALL", &format!("SET GLOBAL gtid_slave_pos = {}", quote_literal(&before))];
-    Ok(cleanup.into_iter().try_for_each(|statement| server.query_drop(statement))?)
+    server.query_drop("STOP SLAVE")?;
+    server.query_drop("RESET SLAVE ALL")?;
+    server.query_drop(format!("SET GLOBAL gtid_slave_pos = {}", quote_literal(&original_slave_pos)))?;
+    Ok(None)
+}
+
+/// Finds the transaction that failed with MariaDB's `error` after the first `applied` transactions of the plan. Fails
+/// if the error is the server's own.
+fn identify_failure(
+    context: &BackupContext,
+    point: &RestorePoint,
+    binlog: &SpooledBinlog,
+    applied: u64,
+    error: u16,
+) -> Result<ReplayFailed> {
+    let server_log = context.config.log_dir.join("scratch-server.log");
+    let mut count = 0;
+    let mut last_applied = None;
+    let mut failed = None;
+    read_transactions(binlog.read_from_start()?, &binlog.span, |transaction| {
+        if failed.is_none() && point.replay.applies(transaction.id) {
+            if count == applied {
+                failed = Some(transaction);
+            } else {
+                count += 1;
+                last_applied = transaction.commit_id().or(last_applied);
+            }
+        }
+        Ok(())
+    })?;
+    let Some(failed) = failed.filter(|_| !SERVER_ERRORS.contains(&error)) else {
+        bail!("the temporary server stopped applying binlogs with MariaDB error {error}; see {}", server_log.display());
+    };
+    let summary = failed.summary();
+    let subject = if summary.is_empty() { "the statement" } else { &summary };
+    let meaning = explain_error(error).map(|meaning| format!(" ({meaning})")).unwrap_or_default();
+    Ok(ReplayFailed {
+        transaction: failed.id,
+        time: failed.time,
+        last_applied,
+        reason: format!("{subject} failed with MariaDB error {error}{meaning}"),
+        backup: point.stored.manifest.name.clone(),
+        server_log,
+    })
+}
+
+/// Returns the meaning of the errors that usually stop replication.
+fn explain_error(error: u16) -> Option<&'static str> {
+    Some(match error {
+        1007 => "the database exists already",
+        1008 | 1049 => "the database does not exist",
+        1032 => "a row to update or delete does not exist",
+        1050 => "the table exists already",
+        1051 | 1146 => "the table does not exist",
+        1054 | 1091 => "the column or index does not exist",
+        1060 | 1061 => "the column or index exists already",
+        1062 => "a row with the same unique key exists already",
+        1064 => "the statement has a syntax error",
+        1133 | 1396 => "the user or role is missing, or exists already",
+        1141 | 1147 | 1403 => "the grant does not exist",
+        1286 | 1524 => "a storage engine or plugin is not loaded; load it with `server_options`",
+        1451 | 1452 => "a foreign key constraint fails",
+        1594 => "the binlog event is corrupt",
+        1677 => "a column has a different type",
+        1959 => "the role does not exist or is not granted",
+        _ => return None,
+    })
 }

@@ -1,10 +1,11 @@
 # frozen_string_literal: true
 
+require 'openssl'
 require_relative 'support/rendering'
 
 RSpec.describe 'job backup', type: :rendering do
   def check_backup_config(properties)
-    _, stderr, status = check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: properties))
+    _, stderr, status = check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: Rendering::BACKUP_KEY.merge(properties)))
     [status.exitstatus, stderr]
   end
 
@@ -12,6 +13,7 @@ RSpec.describe 'job backup', type: :rendering do
   recipient = identity[/age1\w+/]
   {
     { 'schedule' => 'at night' } => 'schedule: expected a cron expression',
+    { 'authentication' => { 'key' => 'KEY-1' } } => 'an authentication key needs at least 20 characters',
     { 'keep' => 0 } => 'keep: expected at least 1',
     { 'directory' => '/tmp' } => 'expected a path below mounted_at',
     { 's3' => { 'bucket' => 'b', 'access_key_id' => 'a' } } => 'must be set together',
@@ -23,10 +25,27 @@ RSpec.describe 'job backup', type: :rendering do
     it("rejects an invalid configuration with: #{message}", :executables) { expect(check_backup_config(properties)).to match([2, include(message).and(satisfy { |stderr| !stderr.include?('KEY-1') })]) }
   end
 
-  it 'accepts the properties from backup-s3.yml', :executables do
-    given = Hash.new('x').merge('s3_endpoint' => 'https://s3.example.com', 'public_key' => recipient, 'private_key' => identity)
-    ops = YAML.safe_load(File.read(File.join(RELEASE_DIR, 'templates/backup-s3.yml')).gsub(/\(\(backup_(\w+)\)\)/) { given[Regexp.last_match(1)].to_json })
-    expect(check_backup_config(ops.to_h { |op| [op['path'][%r{name=backup/properties/(\w+)}, 1], op['value']] })).to eq([0, ''])
+  service_account = { 'client_email' => 'backup@example.com', 'private_key_id' => '1', 'private_key' => OpenSSL::PKey::RSA.new(2048).private_to_pem }
+  variables = { 'public_key' => recipient, 'private_key' => identity, 's3_endpoint' => 'https://s3.example.com',
+                'azure_account_key' => ['x' * 64].pack('m0'), 'gcs_service_account_key' => service_account.to_json }
+
+  def rendered_storage(properties) = JSON.parse(render('backup', 'config/galera-backup.yml', properties: properties))['storage']
+
+  %w[s3 azure gcs].each do |back_end|
+    it "accepts the properties from backup-#{back_end}.yml, also with binlog archiving", :executables do
+      text = File.read(File.join(RELEASE_DIR, "templates/backup-#{back_end}.yml"))
+      ops = YAML.safe_load(text.gsub(/\(\(backup_(\w+)\)\)/) { variables.fetch(Regexp.last_match(1), 'name').to_json })
+      properties = ops.to_h { |op| [op['path'][%r{name=backup/properties/(\w+)}, 1], op['value']] }
+      binlogs = links(mariadb: { 'binlog' => { 'enabled' => true, 'gtid_mode' => true } })
+      expect { render('backup', 'validation/backup', properties: properties.merge(Rendering::BACKUP_KEY, 'archive_binlogs' => true), links: binlogs) }.not_to raise_error
+      expect(rendered_storage(properties).keys).to eq([back_end])
+      expect(check_backup_config(properties)).to eq([0, ''])
+    end
+  end
+
+  it 'accepts a service account key as a map' do
+    storage = rendered_storage('gcs' => { 'bucket' => 'b', 'service_account_key' => service_account })
+    expect(JSON.parse(storage.dig('gcs', 'service_account_key'))).to eq(service_account)
   end
 
   it 'lets pre-stop succeed with an unusable configuration, so that a deploy can fix it', :executables do

@@ -6,7 +6,7 @@ require_relative '../../ci/lab.d/manifest'
 RSpec.describe 'Property validation', type: :rendering do
   source = File.join(RELEASE_DIR, 'src/job-templates/validation.erb')
   specs = Dir[File.join(RELEASE_DIR, 'jobs/*/spec')].map { |file| YAML.load_file(file) }.reject { |spec| spec['properties'].empty? }
-  required = { 'galera-agent' => { 'password' => 'x' }, 'smoke-tests' => { 'password' => 'x' } }
+  required = { 'galera-agent' => { 'password' => 'x' }, 'smoke-tests' => { 'password' => 'x' }, 'backup' => Rendering::BACKUP_KEY }
 
   cert, other_cert, rotated_ca = Dir.mktmpdir do |dir|
     definitions = [{ 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
@@ -195,7 +195,9 @@ RSpec.describe 'Property validation', type: :rendering do
     ],
     'backup' => [
       [{ 'schedule' => 'at night' }, /\Aschedule: expected a cron expression/],
-      [{ 'archive_binlogs' => true }, /\Aarchive_binlogs: requires binlog.enabled and binlog.gtid_mode in job mariadb/],
+      [{ 'archive_binlogs' => true, 's3.bucket' => 'b' }, /\Aarchive_binlogs: requires binlog.enabled and binlog.gtid_mode in job mariadb/],
+      *[nil, 'top-secret'].map { |key| [{ 'authentication.key' => key }, /\Aauthentication.key: expected one line of at least 20 characters/] },
+      [{ 'authentication.old_keys' => ['top-secret'] }, /\Aauthentication.old_keys\[0\]: expected one line/],
       [{ 'keep_for' => 7 }, /\Akeep_for: .* For days, write 7d/],
       [{ 'keep' => 0 }, /\Akeep: expected a whole number from 1/],
       [{ 'interval' => '500ms' }, /\Ainterval: expected a duration from 1s/],
@@ -203,6 +205,19 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 's3.endpoint' => 'https://s3.example.com' }, 's3.endpoint: requires s3.bucket.'],
       [{ 's3.bucket' => 'b', 's3.access_key_id' => 'a' }, /\As3.secret_access_key: must be set/],
       [{ 's3.bucket' => 'b', 's3.endpoint' => 'store:9000' }, /\As3.endpoint: expected a URL/],
+      [{ 's3.bucket' => 'b', 's3.prefix' => 'my director' }, /\As3.prefix: expected letters, digits/],
+      [{ 's3.bucket' => 'b', 's3.endpoint' => 'https://10.0.0.1', 's3.addressing_style' => 'virtual' }, /\As3.addressing_style: virtual requires a host name/],
+      [{ 's3.bucket' => 'b', 's3.server_side_encryption' => 'kms' }, /\As3.server_side_encryption: expected AES256 or aws:kms/],
+      [{ 's3.bucket' => 'b', 's3.kms_key_id' => 'alias/backups' }, 's3.kms_key_id: requires s3.server_side_encryption aws:kms.'],
+      [{ 's3.bucket' => 'b', 's3.storage_class' => 'GLACIER' }, /\As3.storage_class: objects in GLACIER cannot be read immediately/],
+      [{ 'azure.container' => 'backups' }, /\Aazure.account: must be set/],
+      [{ 'azure.account_key' => 'c2VjcmV0' }, 'azure.account_key: requires azure.container.'],
+      [{ 'azure.account' => 'account', 'azure.container' => 'backups', 'azure.account_key' => 'top-secret' }, /\Aazure.account_key: expected an access key/],
+      *['top-secret', '"top-secret"', { 'private_key' => 'top-secret' }].map do |key|
+        [{ 'gcs.bucket' => 'b', 'gcs.service_account_key' => key }, /\Agcs.service_account_key: expected the JSON key file/]
+      end,
+      [{ 's3.bucket' => 'b', 'gcs.bucket' => 'b' }, 's3.bucket: cannot be combined with gcs.bucket. Configure only one backup storage.'],
+      [{ 'azure.account' => 'account', 'azure.container' => 'backups', 'directory' => '/var/vcap/store/other' }, /\Aazure.container: cannot be combined with directory/],
       *[identity, mistype.(recipient)].map { |key| [{ 'encryption.recipients' => [key] }, /\Aencryption.recipients\[0\]: expected an age public key/] },
       [{ 'encryption.recipients' => [recipient], 'encryption.identity' => mistype.(identity) }, /\Aencryption.identity: expected age private keys/],
       [{ 'encryption.identity' => identity }, /\Aencryption.identity: requires encryption.recipients/],
@@ -243,6 +258,15 @@ RSpec.describe 'Property validation', type: :rendering do
     expect(found.map { |line| line[/[^:]+/] }).to match_array(%w[port gcache_size stop_timeout tls.required])
   end
 
+  it "rejects archive_binlogs unless the repository is outside the members' own disks" do
+    with_binlogs = links.tap { |all| all['mariadb']['properties']['binlog'] = { 'enabled' => true, 'gtid_mode' => true } }
+    check = ->(given) { errors('backup', { 'archive_binlogs' => true, **given }, links: with_binlogs) }
+    local = [{}, { 'mounted_at' => '/' }, { 'mounted_at' => '/var/vcap/store/' }, { 'directory' => '/var/vcap/data/backups', 'mounted_at' => '/var/vcap/data' }]
+    expect(local.map(&check)).to all(match([/\Aarchive_binlogs: requires a repository that all members share/]))
+    shared = [{ 's3.bucket' => 'b' }, { 'directory' => '/var/vcap/store/nfs/backups', 'mounted_at' => '/var/vcap/store/nfs' }]
+    expect(shared.map(&check)).to all(eq([]))
+  end
+
   it 'rejects a port that another job uses on the same VM' do
     colocated = { spec: instance_spec(0), links: links.merge('proxy' => { 'instances' => members }) }
     expect(errors('proxy', {}, **colocated)).to match([/\Aport: 3306 is also the port of job mariadb on this VM/])
@@ -265,7 +289,7 @@ RSpec.describe 'Property validation', type: :rendering do
   }.each do |property, values|
     it "accepts the same values for #{property} as galera-backup", :executables do
       by_template = values.select { |value| errors('backup', { property => value }).empty? }
-      by_executable = values.select { |value| check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: { property => value })).last.success? }
+      by_executable = values.select { |value| check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: { property => value, **Rendering::BACKUP_KEY })).last.success? }
       expect(by_template).to eq(by_executable)
       expect(by_template.size).to be_between(8, values.size - 8)
     end

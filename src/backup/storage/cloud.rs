@@ -1,4 +1,8 @@
-//! Backup storage in an S3-compatible bucket.
+//! Backup storage in S3, Azure Blob Storage or Google Cloud Storage.
+
+mod bucket;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 use std::io::{self, Cursor, Read, Write};
@@ -6,58 +10,45 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use futures_util::stream::BoxStream;
+use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
-use host::agent_api::tls;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::path::Path;
-use object_store::{Certificate, ClientOptions, GetOptions, ObjectStore, ObjectStoreExt, RetryConfig, WriteMultipart};
+use object_store::{GetOptions, WriteMultipart};
 use tokio::runtime::Runtime;
 
+pub use self::bucket::Bucket;
 use super::{ObjectStorage, ObjectUpload};
-use crate::config::S3Config;
 
 /// Minimum part size of a multipart upload. Smaller objects are sent in a single request.
 const MIN_PART_BYTES: usize = 8 << 20;
-/// Number of parts that an upload is sized for. S3 allows 10,000; the margin covers data growth during the backup.
+/// Number of parts that an upload is sized for. S3 and Google Cloud Storage allow 10,000, and Azure allows 50,000. The
+/// margin covers data growth during the backup.
 const TARGET_PART_COUNT: u64 = 7000;
 /// Maximum number of parts that are uploaded concurrently, and therefore held in memory.
 const MAX_PARTS_IN_FLIGHT: usize = 3;
 
+/// One deployment's folder in a bucket.
 #[derive(Debug, Clone)]
-pub struct S3Storage {
-    store: AmazonS3,
+pub struct CloudStorage {
+    bucket: Bucket,
     runtime: Arc<Runtime>,
-    bucket_name: String,
     root: Path,
     timeout: Duration,
 }
 
-impl S3Storage {
-    pub fn new(config: &S3Config, deployment: &str, timeout: Duration) -> Result<S3Storage> {
-        tls::install_crypto_provider();
-        // Downloads have no overall timeout. Each chunk has its own instead.
-        let mut options = ClientOptions::new().with_timeout_disabled().with_allow_http(true);
-        for authority in Certificate::from_pem_bundle(config.ca.as_deref().unwrap_or_default().as_bytes())? {
-            options = options.with_root_certificate(authority);
-        }
-        let mut builder = AmazonS3Builder::new()
-            .with_bucket_name(&config.bucket)
-            .with_region(&config.region)
-            .with_client_options(options)
-            .with_retry(RetryConfig { retry_timeout: timeout / 2, ..RetryConfig::default() });
-        if let Some(endpoint) = &config.endpoint {
-            builder = builder.with_endpoint(endpoint);
-        }
-        if let (Some(id), Some(secret)) = (&config.access_key_id, &config.secret_access_key) {
-            builder = builder.with_access_key_id(id).with_secret_access_key(secret.reveal());
-        }
+/// Returns a deployment's folder. `Path::from` would percent-encode characters such as `ü` and `~` in the object keys.
+fn root_path(prefix: &str, deployment: &str) -> Result<Path> {
+    let parts: Vec<&str> = prefix.split('/').chain([deployment]).filter(|part| !part.is_empty()).collect();
+    Path::parse(parts.join("/")).context("the prefix or the deployment's name is not a valid object key")
+}
+
+impl CloudStorage {
+    pub fn new(bucket: Bucket, deployment: &str, timeout: Duration) -> Result<CloudStorage> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        Ok(S3Storage {
-            store: builder.build().context("could not configure the S3 client")?,
+        Ok(CloudStorage {
+            root: root_path(&bucket.prefix, deployment)?,
+            bucket,
             runtime: Arc::new(runtime.context("could not create the async runtime")?),
-            bucket_name: config.bucket.clone(),
-            root: Path::from(format!("{}/{deployment}", config.prefix)),
             timeout,
         })
     }
@@ -68,41 +59,41 @@ impl S3Storage {
 
     /// Starts a download, and returns the object's chunks and its ETag.
     fn get_object(&self, path: &Path, options: GetOptions) -> Result<(ChunkStream, Option<String>)> {
-        let mut got = self.block_on_with_timeout(self.store.get_opts(path, options))?;
+        let mut got = self.block_on_with_timeout(self.bucket.client.get_opts(path, options))?;
         let etag = got.meta.e_tag.take();
         Ok((got.into_stream().map_ok(Vec::from).fuse().boxed(), etag))
     }
 
     fn block_on_with_timeout<T>(&self, call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
         match self.runtime.block_on(async { tokio::time::timeout(self.timeout, call).await }) {
-            Ok(result) => result.map_err(simplify_error),
-            Err(_) => Err(anyhow!("S3: no progress for {} s", self.timeout.as_secs())),
+            Ok(result) => result.map_err(|error| simplify_error(self.bucket.service, error)),
+            Err(_) => Err(anyhow!("{}: no progress for {} s", self.bucket.service, self.timeout.as_secs())),
         }
     }
 }
 
-/// Reduces an S3 error to its code and message. `object_store` repeats the text at each layer, and the rest of the
+/// Reduces a store's error to its code and message. `object_store` repeats the text at each layer, and the rest of the
 /// response echoes the signed request.
-fn simplify_error(error: object_store::Error) -> anyhow::Error {
+fn simplify_error(service: &str, error: object_store::Error) -> anyhow::Error {
     let message = anyhow::Error::from(error).root_cause().to_string();
-    let field = |name: &str| message.split_once(&format!("<{name}>"))?.1.split('<').next();
+    let field = |name: &str| message.split_once(&format!("<{name}>"))?.1.split(['<', '\n']).next();
     match field("Code") {
         Some(code) => {
-            anyhow!("S3 returned {}", [code, field("Message").unwrap_or_default()].join(" ").trim_end())
+            anyhow!("{service} returned {}", [code, field("Message").unwrap_or_default()].join(" ").trim_end())
         }
         None => anyhow!("{}", message.chars().take(200).collect::<String>()),
     }
 }
 
-impl fmt::Display for S3Storage {
+impl fmt::Display for CloudStorage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "s3://{}/{}", self.bucket_name, self.root)
+        write!(f, "{}/{}", self.bucket.url, self.root)
     }
 }
 
-impl ObjectStorage for S3Storage {
+impl ObjectStorage for CloudStorage {
     fn list(&self, dir: &str) -> Result<Vec<String>> {
-        let (mut objects, mut keys) = (self.store.list(Some(&self.object_path(dir)?)), Vec::new());
+        let (mut objects, mut keys) = (self.bucket.client.list(Some(&self.object_path(dir)?)), Vec::new());
         let root = format!("{}/", self.root);
         while let Some(object) = self.block_on_with_timeout(objects.try_next())? {
             keys.extend(object.location.as_ref().strip_prefix(&root).map(str::to_owned));
@@ -113,7 +104,7 @@ impl ObjectStorage for S3Storage {
     fn open(&self, key: &str) -> Result<Box<dyn Read + Send>> {
         let path = self.object_path(key)?;
         let (chunks, etag) = self.get_object(&path, GetOptions::default())?;
-        Ok(Box::new(S3Download {
+        Ok(Box::new(CloudDownload {
             chunks,
             current_chunk: Cursor::default(),
             path,
@@ -126,11 +117,11 @@ impl ObjectStorage for S3Storage {
     fn create(&self, key: &str, expected_bytes: u64) -> Result<Box<dyn ObjectUpload>> {
         let part_bytes = usize::try_from(expected_bytes / TARGET_PART_COUNT)?.max(MIN_PART_BYTES);
         // Progress is visible only when a part completes, so scale the timeout with the part size.
-        let storage = S3Storage {
+        let storage = CloudStorage {
             timeout: self.timeout.saturating_mul(u32::try_from(part_bytes / MIN_PART_BYTES)?),
             ..self.clone()
         };
-        Ok(Box::new(S3Upload {
+        Ok(Box::new(CloudUpload {
             storage,
             path: self.object_path(key)?,
             part_bytes,
@@ -140,22 +131,34 @@ impl ObjectStorage for S3Storage {
     }
 
     fn remove(&self, key: &str) -> Result<()> {
-        self.block_on_with_timeout(self.store.delete(&self.object_path(key)?))
+        self.remove_all(&[key])
+    }
+
+    fn remove_all(&self, keys: &[&str]) -> Result<()> {
+        let paths = keys.iter().map(|key| self.object_path(key)).collect::<Result<Vec<_>>>()?;
+        let deletions = self.bucket.client.delete_stream(stream::iter(paths).map(Ok).boxed());
+        // Unlike S3, Azure and Google Cloud Storage report an error for an object that does not exist.
+        let mut deletions = deletions.map(|result| match result {
+            Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(error),
+        });
+        let results = std::iter::from_fn(|| self.block_on_with_timeout(deletions.try_next()).transpose());
+        super::finish_deletions(results, super::DELETION_STALL_TIMEOUT)
     }
 }
 
 type ChunkStream = BoxStream<'static, object_store::Result<Vec<u8>>>;
 
-struct S3Download {
+struct CloudDownload {
     chunks: ChunkStream,
     current_chunk: Cursor<Vec<u8>>,
     path: Path,
     etag: Option<String>,
     offset: u64,
-    storage: S3Storage,
+    storage: CloudStorage,
 }
 
-impl S3Download {
+impl CloudDownload {
     /// Returns the next chunk, resuming the download if the connection broke. `object_store` resumes only during the
     /// first minute, and a download may take hours.
     fn next_chunk(&mut self) -> Result<Option<Vec<u8>>> {
@@ -172,7 +175,7 @@ impl S3Download {
     }
 }
 
-impl Read for S3Download {
+impl Read for CloudDownload {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.current_chunk.position() == self.current_chunk.get_ref().len() as u64 {
             let Some(chunk) = self.next_chunk().map_err(io::Error::other)? else { break };
@@ -182,8 +185,8 @@ impl Read for S3Download {
     }
 }
 
-struct S3Upload {
-    storage: S3Storage,
+struct CloudUpload {
+    storage: CloudStorage,
     path: Path,
     part_bytes: usize,
     /// Data buffered until the object is large enough for a multipart upload.
@@ -191,7 +194,7 @@ struct S3Upload {
     multipart: Option<WriteMultipart>,
 }
 
-impl S3Upload {
+impl CloudUpload {
     fn send(&mut self, bytes: &[u8]) -> Result<()> {
         if let Some(parts) = &mut self.multipart {
             return self.storage.block_on_with_timeout(async {
@@ -202,14 +205,16 @@ impl S3Upload {
         if self.buffer.len() < MIN_PART_BYTES {
             return Ok(());
         }
-        let upload = self.storage.block_on_with_timeout(self.storage.store.put_multipart(&self.path))?;
+        let Bucket { client, attributes, .. } = &self.storage.bucket;
+        let upload =
+            self.storage.block_on_with_timeout(client.put_multipart_opts(&self.path, attributes.clone().into()))?;
         self.multipart = Some(WriteMultipart::new_with_chunk_size(upload, self.part_bytes));
         let first = std::mem::take(&mut self.buffer);
         self.send(&first)
     }
 }
 
-impl Write for S3Upload {
+impl Write for CloudUpload {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.send(bytes).map(|()| bytes.len()).map_err(io::Error::other)
     }
@@ -219,57 +224,23 @@ impl Write for S3Upload {
     }
 }
 
-impl ObjectUpload for S3Upload {
+impl ObjectUpload for CloudUpload {
     fn finish(mut self: Box<Self>) -> Result<()> {
-        let all = std::mem::take(&mut self.buffer);
-        match self.multipart.take() {
-            Some(parts) => self.storage.block_on_with_timeout(parts.finish()).map(drop),
-            None => self.storage.block_on_with_timeout(self.storage.store.put(&self.path, all.into())).map(drop),
+        if let Some(parts) = self.multipart.take() {
+            return self.storage.block_on_with_timeout(parts.finish()).map(drop);
         }
+        let content = std::mem::take(&mut self.buffer);
+        let Bucket { client, attributes, .. } = &self.storage.bucket;
+        self.storage
+            .block_on_with_timeout(client.put_opts(&self.path, content.into(), attributes.clone().into()))
+            .map(drop)
     }
 }
 
-impl Drop for S3Upload {
+impl Drop for CloudUpload {
     fn drop(&mut self) {
         // If the abort fails too, the bucket's lifecycle rule must remove the parts.
         self.storage.timeout = Duration::from_secs(5);
         let _ = self.multipart.take().map(|parts| self.storage.block_on_with_timeout(parts.abort()));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::{BufRead, BufReader};
-    use std::net::TcpListener;
-
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn download_resumes_after_connection_stalls() {
-        let store = TcpListener::bind("127.0.0.1:0").unwrap();
-        let endpoint = format!("http://{}", store.local_addr().unwrap());
-        let responses = [
-            ("200 OK\r\nContent-Length: 6", "abc"),
-            ("206 Partial\r\nContent-Length: 3\r\nContent-Range: bytes 3-5/6", "def"),
-        ];
-        let server = std::thread::spawn(move || {
-            responses.map(|(head, body)| {
-                let mut open = store.accept().unwrap().0;
-                let request: String =
-                    BufReader::new(&open).lines().map(Result::unwrap).take_while(|it| !it.is_empty()).collect();
-                write!(open, "HTTP/1.1 {head}\r\nETag: first\r\n\r\n{body}").unwrap();
-                (open, request)
-            })
-        });
-        let config = json!({ "bucket": "b", "prefix": "", "endpoint": endpoint, "region": "r", "access_key_id": "i", "secret_access_key": "s" });
-        let bucket = S3Storage::new(&serde_json::from_value(config).unwrap(), "d", Duration::from_secs(8)).unwrap();
-        assert_eq!(io::read_to_string(bucket.open("key").unwrap()).unwrap(), "abcdef");
-        let [_, (_, retry_request)] = server.join().unwrap();
-        assert!(
-            retry_request.contains("range: bytes=3-") && retry_request.contains("if-match: first"),
-            "{retry_request}"
-        );
     }
 }

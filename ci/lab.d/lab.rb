@@ -275,11 +275,11 @@ class Lab
     end
   end
 
-  # Finds the lab's VMs and Ceph daemons by their command lines, which works even if the state file is lost.
+  # Finds the lab's VMs, Ceph daemons and Azurite by their command lines, which works even if the state file is lost.
   def kill_leftovers
     Dir['/proc/[0-9]*/cmdline'].each do |file|
       arguments = File.read(file).split("\0") rescue next
-      ours = arguments.include?(File.join(__dir__, 'init.sh')) || arguments.last&.end_with?('/ceph.conf')
+      ours = arguments.include?(File.join(__dir__, 'init.sh')) || arguments.last&.end_with?('/ceph.conf', '/azurite/data')
       Process.kill('KILL', file[/\d+/].to_i) if ours && arguments.any? { |w| w.start_with?("#{dir}/") }
     rescue Errno::ESRCH
       next

@@ -4,7 +4,8 @@
 # RSpec tags assign each example to exactly one script. The first matching line wins:
 #
 #   :packages            ci/test-packages
-#   :s3, :mariadb_11_8   ci/test-integrations
+#   :s3, :azure          ci/test-integrations
+#   :mariadb_11_8        ci/test-integrations
 #   :migration           ci/test-integrations
 #   :chaos               ci/test-chaos
 #   spec/cluster         ci/test if tagged :core, otherwise ci/test --extended

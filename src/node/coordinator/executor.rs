@@ -172,7 +172,7 @@ impl CoordinatorRuntime {
         let names = self.members_at_indexes(members);
         let activities =
             self.latest_peers.iter().filter(|peer| names.contains(&&peer.member)).map(describe_member_activity);
-        self.progress.report(waiting_for_members_message(activities));
+        self.progress.report_waiting(waiting_for_members_message(activities));
     }
 }
 

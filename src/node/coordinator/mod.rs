@@ -515,7 +515,7 @@ impl CoordinatorRuntime {
             }
             let awaited = self.members_at_indexes(&tracker.pending_members().collect::<Vec<usize>>());
             let activities = peers.iter().filter(|peer| awaited.contains(&&peer.member)).map(describe_member_activity);
-            self.progress.report(output::waiting_for_members_message(activities));
+            self.progress.report_waiting(output::waiting_for_members_message(activities));
             std::thread::sleep(executor::POLL_INTERVAL);
         }
     }

@@ -5,7 +5,9 @@ use std::fs::{File, OpenOptions};
 use std::io::{IsTerminal, Write, stdout};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+use std::time::Instant;
 
+use host::progress_meter::LINE_INTERVAL;
 use host::{log, print_line};
 use protocol::terminal_text::wrap_indented;
 
@@ -43,6 +45,10 @@ pub(super) struct ProgressReporter {
     output: ProgressOutput,
     step: usize,
     last_message: String,
+    /// The last message that was printed as a plain line.
+    last_printed: String,
+    /// When [`Self::report_waiting`] last printed a plain line in the current step.
+    waiting_printed_at: Option<Instant>,
 }
 
 impl ProgressReporter {
@@ -54,6 +60,8 @@ impl ProgressReporter {
             output: ProgressOutput::Log,
             step: 0,
             last_message: String::new(),
+            last_printed: String::new(),
+            waiting_printed_at: None,
         }
     }
 
@@ -68,6 +76,8 @@ impl ProgressReporter {
             instance: instance.into(),
             step: 0,
             last_message: String::new(),
+            last_printed: String::new(),
+            waiting_printed_at: None,
         };
         if progress.log_file.is_none() {
             eprintln!("warning: cannot write {}; continuing without it", path.display());
@@ -86,6 +96,7 @@ impl ProgressReporter {
         }
         if step != self.step {
             self.step = step;
+            self.waiting_printed_at = None;
             self.report(message);
         }
     }
@@ -113,12 +124,31 @@ impl ProgressReporter {
                 let _ = write!(stdout(), "\r\x1b[K[{done}{rest}] {shown}");
                 let _ = stdout().flush();
             }
-            ProgressOutput::PlainLines => {
-                print_line!("{}", wrap_indented("", &format!("[{}/{STEP_COUNT}] {message}", self.step)))
-            }
+            ProgressOutput::PlainLines => self.print_plain_line(&message),
             ProgressOutput::Log => log::info("coordinator.step", &[("step", &self.step), ("message", &message)]),
         }
         self.append_to_log(&message);
+    }
+
+    /// Reports a wait whose description changes with every poll, such as the progress of an SST. Plain output gets one
+    /// line per [`LINE_INTERVAL`]; the progress bar and the logs get every change.
+    pub(super) fn report_waiting(&mut self, message: String) {
+        if self.output != ProgressOutput::PlainLines {
+            return self.report(message);
+        }
+        if self.waiting_printed_at.is_none_or(|at| at.elapsed() >= LINE_INTERVAL) && message != self.last_printed {
+            self.waiting_printed_at = Some(Instant::now());
+            self.print_plain_line(&message);
+        }
+        if message != self.last_message {
+            self.append_to_log(&message);
+            self.last_message = message;
+        }
+    }
+
+    fn print_plain_line(&mut self, message: &str) {
+        print_line!("{}", wrap_indented("", &format!("[{}/{STEP_COUNT}] {message}", self.step)));
+        message.clone_into(&mut self.last_printed);
     }
 
     /// Prints multi-line text, such as the member table, above the progress bar.
@@ -161,6 +191,18 @@ fn print_over_bar(text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn changing_wait_is_printed_once_per_interval() {
+        let mut progress = ProgressReporter { output: ProgressOutput::PlainLines, ..ProgressReporter::log_only() };
+        for percent in 1..=50 {
+            progress.report_waiting(format!("SST at {percent} %"));
+        }
+        assert_eq!(progress.last_printed, "SST at 1 %");
+        progress.waiting_printed_at = Instant::now().checked_sub(LINE_INTERVAL);
+        progress.report_waiting("SST at 50 %".into());
+        assert_eq!(progress.last_printed, "SST at 50 %");
+    }
 
     #[test]
     fn skipped_steps_fill_the_gap_and_a_restart_skips_none() {

@@ -11,7 +11,10 @@ pub struct MariabackupSummary {
     pub binlog_coordinates: Option<(String, u64)>,
     /// Whether the last line of the output is "completed OK!", which is the only proof of success.
     pub completed: bool,
-    pub last_error: Option<String>,
+    /// The first error in the output. Later errors are its consequences.
+    pub first_error: Option<String>,
+    /// Whether the server overwrote part of its redo log before `mariadb-backup` had copied that part.
+    pub is_redo_log_overwritten: bool,
 }
 
 /// Parses the output of a `mariadb-backup` run.
@@ -29,12 +32,23 @@ pub fn parse_summary(output: &str) -> MariabackupSummary {
             let mut quoted = after.split('\'').step_by(2);
             summary.binlog_coordinates =
                 quoted.next().map(str::to_owned).zip(quoted.next().and_then(|offset| offset.parse().ok()));
-        } else if line.contains("[ERROR]") || line.contains(" Error") || line.contains("error:") {
-            summary.last_error = Some(line.trim().to_owned());
+        } else if summary.first_error.is_none() && is_error_line(line) {
+            summary.first_error = Some(line.trim().to_owned());
         }
+        summary.is_redo_log_overwritten |= line.contains("ry increasing") && line.contains("innodb_log_file_size");
         summary.completed = line.ends_with("completed OK!");
     }
     summary
+}
+
+/// Returns whether a line reports an error. `mariadb-backup` gives most of its own messages no log level.
+fn is_error_line(line: &str) -> bool {
+    const ERROR_MARKERS: [&str; 8] =
+        ["ERROR", " Error", "error:", "Errcode:", "Failed to ", " failed to ", " failed.", "Was only able to copy log"];
+    // These lines name files, and a table may be called anything.
+    const OTHER_MARKERS: [&str; 3] = [" ./", "[Note]", "[Warning]"];
+    let first_match = |markers: &[&str]| markers.iter().filter_map(|marker| line.find(marker)).min();
+    first_match(&ERROR_MARKERS).is_some_and(|error| first_match(&OTHER_MARKERS).is_none_or(|other| error < other))
 }
 
 /// Returns whether the server's error log shows that it kept committing during a backup, as an SST donor does.
@@ -84,8 +98,50 @@ mod tests {
         let output = "[00] 2026-12-21 20:57:20 Connecting to server\n[00] 2026-12-21 20:57:20 Failed to connect to server: Error\n";
         let summary = parse_summary(output);
         assert_eq!((summary.completed, summary.position), (false, None));
-        assert!(summary.last_error.is_some_and(|message| message.contains("Failed to connect")));
+        assert!(summary.first_error.is_some_and(|message| message.contains("Failed to connect")));
         assert!(!parse_summary("completed OK!\n[00] 2026 more\n").completed, "the success line must be the last line");
+    }
+
+    /// The logs in this test and the next are from MariaDB 10.11.19.
+    #[test]
+    fn overwritten_redo_log_is_recognized() {
+        let summary = parse_summary(
+            "[00] 2026-12-27 11:19:47 Waiting for log copy thread to read lsn 34188927\n\
+             [00] 2026-12-27 11:19:52 Retrying read of log at LSN=3234931\n\
+             [00] 2026-12-27 11:19:52 Was only able to copy log from 726686 to 3234931, not 34188927\n\
+             [00] 2026-12-27 11:19:52 mariabackup: Try increasing the innodb_log_file_size.\n\
+             mariabackup: Stopping log copying thread.\n\
+             2026-12-27 11:19:52 0 [Note] InnoDB: Starting shutdown...\n",
+        );
+        assert!(summary.is_redo_log_overwritten);
+        assert!(summary.first_error.is_some_and(|error| error.ends_with("from 726686 to 3234931, not 34188927")));
+    }
+
+    #[test]
+    fn first_error_is_the_cause_and_not_a_consequence() {
+        let rows = [
+            (
+                "[00] 2026-12-27 11:19:53 Failed to connect to MariaDB server: Access denied for user 'a'@'localhost'.",
+                "Access denied",
+            ),
+            (
+                "[01] 2026-12-27 11:19:53 Streaming ./shop/ERROR_LOG.ibd\n\
+                 mariadb-backup: Error writing file 'UNKNOWN' (errno: 28 \"No space left on device\")\n\
+                 [00] FATAL ERROR: 2026-12-27 11:19:53 mariabackup: Error: failed to copy datafile.",
+                "No space left on device",
+            ),
+            (
+                "2026-12-27 11:19:54 0 [ERROR] InnoDB: Invalid log header checksum\n\
+                 [00] 2026-12-27 11:19:54 mariadb-backup: srv_start() returned 37 (Data structure corruption).\n\n\
+                 Error in my_thread_global_end(): 1 threads didn't exit",
+                "Invalid log header checksum",
+            ),
+        ];
+        for (output, cause) in rows {
+            let summary = parse_summary(output);
+            assert!(summary.first_error.is_some_and(|error| error.contains(cause)), "{output}");
+            assert!(!summary.is_redo_log_overwritten);
+        }
     }
 
     #[test]

@@ -32,7 +32,8 @@ pub fn find_unsupported_tables(connection: &mut Conn, data_dir: &Path) -> anyhow
     })
 }
 
-fn find_non_innodb_tables(data_dir: &Path) -> std::io::Result<Vec<String>> {
+/// Lists the user tables that do not use InnoDB, as `schema/table` in the encoding of file names.
+pub fn find_non_innodb_tables(data_dir: &Path) -> std::io::Result<Vec<String>> {
     let mut found = Vec::new();
     let is_user_database = |name: &String| !["mysql", "sys", "performance_schema"].contains(&name.as_str());
     for database in DataDir::new(data_dir).list_databases()?.into_iter().filter(is_user_database) {

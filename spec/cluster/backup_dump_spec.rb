@@ -1,0 +1,138 @@
+# frozen_string_literal: true
+
+require_relative 'support/backup_helpers'
+
+RSpec.describe 'dumps, progress and error messages of the backup commands', type: :cluster do
+  include BackupHelpers
+  unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
+  ClusterSpec.with_lab(self, 'bkdump', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled))
+
+  # Trigger and routine headers as mariadb-dump writes them. In a row, they must survive the dump unchanged.
+  lookalike = "\nDELIMITER ;;\nCREATE DEFINER=`vcap`@`localhost` x\n/*!50003 CREATE*/ /*!50017 DEFINER=`vcap`@`localhost`*/"
+
+  before(:context) do
+    rows(0, <<~SQL)
+      CREATE USER owner IDENTIFIED BY 'x'; GRANT ALL ON rescue.* TO owner;
+      CREATE DATABASE shop CHARACTER SET latin1; USE shop;
+      CREATE TABLE orders (id INT PRIMARY KEY, note TEXT); INSERT INTO orders VALUES (1, X'#{lookalike.unpack1('H*')}');
+      CREATE TABLE prices (id INT PRIMARY KEY, cents INT) WITH SYSTEM VERSIONING;
+      INSERT INTO prices VALUES (1, 1); UPDATE prices SET cents = 2; UPDATE prices SET cents = 3;
+      CREATE TRIGGER checked BEFORE INSERT ON orders FOR EACH ROW SET NEW.note = 'checked';
+      CREATE VIEW recent AS SELECT id FROM orders;
+      CREATE FUNCTION answer() RETURNS INT RETURN 42;
+      CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DO DO 1;
+      ALTER DATABASE shop CHARACTER SET utf8mb4;
+      CREATE DATABASE legacy; CREATE TABLE legacy.visits (id INT PRIMARY KEY) ENGINE = Aria
+    SQL
+    @backup = run_when_idle('take').then { |taken| expect_success(taken).text[/Taken: ([^,]+)/, 1] }
+  end
+
+  before { rows(0, 'DROP DATABASE IF EXISTS rescue; CREATE DATABASE rescue') }
+
+  # The job takes and verifies its first backup automatically, and meanwhile refuses other commands.
+  def when_idle = wait('the backup job to be idle', 120) { yield.then { |result| result unless result.status == 3 } }
+  def run_when_idle(*args) = when_idle { backup(0, *args) }
+  def dump(*args) = run_when_idle('dump', @backup, *args)
+  def load_as_owner(dump) = lab.exec(0, *%w[mariadb --no-defaults -h 127.0.0.1 -u owner -px --binary-mode rescue], stdin: expect_success(dump).out)
+
+  def with_backup_config(**changes)
+    defaults = JSON.parse(lab.exec(0, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out).transform_keys(&:to_sym)
+    configure_backup(**changes)
+    yield
+  ensure
+    configure_backup(**defaults.slice(*changes.keys))
+  end
+
+  # Runs the block while `take` copies data slowly, and returns the result of `take`.
+  def during_slow_backup
+    log = '/var/vcap/sys/log/backup/mariadb-backup.log'
+    with_backup_config(speed_limit: 4) do
+      lab.exec(0, 'rm', '-f', log)
+      taking = Thread.new { run_when_idle('take') }
+      with_mariadb_backup_paused(0, log, 'Streaming') { yield }
+      taking.value
+    end
+  end
+
+  it 'writes a refusal to stderr, and nothing into the dump' do
+    during_slow_backup do
+      refused = backup(0, 'dump', @backup, '--database', 'shop')
+      expect([refused.status, refused.out, refused.err]).to match([3, '', /Refused/])
+    end
+  end
+
+  it 'writes a dump that the owner of another database can load, whoever defined its objects' do
+    dumped = dump('--database', 'shop')
+    expect_success(load_as_owner(dumped))
+    definers = %w[TRIGGERS.TRIGGER VIEWS.TABLE ROUTINES.ROUTINE EVENTS.EVENT].map do |names|
+      table, prefix = names.split('.')
+      value(0, "SELECT DEFINER FROM information_schema.#{table} WHERE #{prefix}_SCHEMA = 'rescue'")
+    end
+    expect(definers).to eq(['owner@%'] * 4)
+    expect(value(0, 'SELECT HEX(note) FROM rescue.orders')).to eq(lookalike.unpack1('H*').upcase)
+    expect(error_text(dumped)).to include('becomes the definer')
+  end
+
+  it 'warns that a dump leaves out old row versions, and includes them with --dump-history' do
+    expect(error_text(dump('--database', 'shop', '--table', 'prices'))).to match(/system-versioned tables: prices.*--dump-history/)
+    dumped = dump('--database', 'shop', '--table', 'prices', '--dump-history')
+    expect(error_text(dumped)).to include('BINLOG REPLAY')
+    rows(0, 'GRANT BINLOG REPLAY ON *.* TO owner')
+    expect_success(load_as_owner(dumped))
+    history = ->(database) { rows(0, "SELECT cents, row_start, row_end FROM #{database}.prices FOR SYSTEM_TIME ALL ORDER BY cents") }
+    expect(history.call('rescue')).to eq(history.call('shop')).and have_attributes(size: 3)
+  ensure
+    lab.sql(0, 'REVOKE BINLOG REPLAY ON *.* FROM owner')
+  end
+
+  it 'warns about tables that do not use InnoDB, in the restore plan and in their dump' do
+    expect(expect_success(backup(0, 'restore', @backup)).text).to match(/not use InnoDB.*legacy\.visits/)
+    expect(error_text(expect_success(dump('--database', 'legacy')))).to match(/not use InnoDB.*legacy\.visits/)
+  end
+
+  it 'explains that the redo log was overwritten during a backup' do
+    taken = during_slow_backup do
+      # Three times the size of the redo log.
+      rows(0, 'SET wsrep_on = OFF, sql_log_bin = 0; CREATE TABLE rescue.busy (id INT PRIMARY KEY, b BLOB); ' \
+              "INSERT INTO rescue.busy SELECT seq, '' FROM rescue.seq_1_to_1000; #{(1..12).map { |n| "UPDATE rescue.busy SET b = REPEAT('#{n % 10}a', 2000 + #{n})" }.join('; ')}")
+    end
+    expect(status_and_error(taken)).to match([1, /overwrote its redo log.*innodb_log_file_size.*speed_limit/])
+  end
+
+  it 'quotes the errors of mbstream, the temporary server and mariadb-dump', :aggregate_failures do
+    last_error = ->(result) { error_text(result)[/galera-ctl: .*/] }
+    with_program_wrapper(0, 'mbstream', "trap '' XFSZ; ulimit -f 100") do
+      expect(last_error.call(dump('--database', 'shop'))).to match(/mbstream.*File too large/)
+    end
+    with_backup_config(server_options: ['--no-such-option']) do
+      expect(last_error.call(dump('--database', 'shop'))).to match(/cannot start a server.*no.such.option/)
+    end
+    expect(last_error.call(dump('--database', 'missing'))).to match(/mariadb-dump.*Unknown database 'missing'/)
+  end
+
+  it 'says what take is waiting for while writes are stalled' do
+    holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = 'SELECT SLEEP(60)'"
+    rows(0, 'CREATE TABLE rescue.locked (id INT PRIMARY KEY)')
+    sessions = [Thread.new { lab.sql(0, 'LOCK TABLES rescue.locked READ; SELECT SLEEP(60)', limit: 90) }]
+    session = wait('the lock to be taken') { value(0, holder) }
+    sessions << Thread.new { lab.sql(0, 'ALTER TABLE rescue.locked ADD b INT', limit: 90) }
+    wait('the ALTER to wait') { lab.sql(0, 'SHOW PROCESSLIST').out.include?('metadata lock') }
+    output = lab.vm(0).path('/tmp/take.err')
+    File.write(output, '')
+    taking = Thread.new { when_idle { lab.exec(0, 'sh', '-c', "#{BackupHelpers::RUN} take 2>/tmp/take.err", limit: 240) } }
+    wait('take to name the lock holder', 30) { File.read(output).split.join(' ').match?(/Waiting for the server.*writes have been blocked.* #{session} of vcap/) }
+    rows(0, "KILL #{session}")
+    expect_success(taking.value)
+  ensure
+    lab.sql(0, "KILL #{session}") if session
+    [*sessions, taking].compact.each(&:join)
+  end
+
+  it 'estimates the remaining time of a backup on a terminal' do
+    # The copy takes about 6 s. Earlier examples may have enlarged the system tablespace.
+    with_backup_config(speed_limit: (File.size(lab.vm(0).path(data_path(0, 'ibdata1'))) >> 20) / 6) do
+      taken = when_idle { lab.exec(0, 'script', '-qec', "#{BackupHelpers::RUN} take", '/dev/null', limit: 240) }
+      expect(expect_success(taken).out).to match(/Copying: \d+ MiB of \d+ MiB, \d+%, about \d+ s left/)
+    end
+  end
+end

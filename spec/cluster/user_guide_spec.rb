@@ -36,8 +36,8 @@ RSpec.describe 'the user guide', type: :cluster do
   end
 
   it 'enables backups and restores a dropped table' do
-    drop_gtid = ->(outputs) { outputs.last[/(\S+) +DROP TABLE/, 1] }
-    reader.follow('tutorials/restore-a-dropped-table.md', samples: [/^\d{8}T\S+$/, /DROP TABLE/, /not changed/, /webcam/], placeholders: { 'GTID' => drop_gtid })
+    drop_id = ->(outputs) { outputs.last[/^ *([\d.]+) .*DROP TABLE/, 1] }
+    reader.follow('tutorials/restore-a-dropped-table.md', samples: [/^\d{8}T\S+$/, /DROP TABLE/, /not changed/, /webcam/], placeholders: { 'TRANSACTION_ID' => drop_id })
     expect(items).to all(eq(%w[keyboard monitor mouse webcam]))
   end
 

@@ -73,7 +73,11 @@ RSpec.describe 'templates/', type: :rendering do
       end
 
       it 'renders' do
-        render_all(interpolated_groups(*names))
+        groups = interpolated_groups(*names)
+        # backup-binlogs.yml leaves the choice of a shared repository to the operator.
+        backup = groups.flat_map { |group| group['jobs'] }.find { |job| job['name'] == 'backup' }
+        backup['properties']['s3'] = { 'bucket' => 'backups' } if names.include?('backup-binlogs')
+        render_all(groups)
       end
     end
   end

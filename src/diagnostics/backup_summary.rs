@@ -72,8 +72,8 @@ pub(crate) fn render_backup_line(peers: &[PeerStatus]) -> String {
     }
 }
 
-/// Returns the option of `restore`, with a leading space, that takes `backup` to the end of `window`. Empty if no binlogs
-/// can be applied.
+/// Returns the option of `restore`, with a leading space, that takes `backup` to the end of `window`. Empty if no
+/// binlogs can be applied.
 fn recovery_target_option(window: &RecoveryWindow, backup: &BackupSummary) -> String {
     match window.breaks.first() {
         _ if !window.has_binlogs => String::new(),

@@ -22,6 +22,11 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
       CREATE FUNCTION answer() RETURNS INT RETURN 42;
       CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DO DO 1;
       ALTER DATABASE shop CHARACTER SET utf8mb4;
+      CREATE DATABASE store; USE store; GRANT ALL ON store.* TO owner;
+      CREATE TABLE carts (id INT PRIMARY KEY); INSERT INTO carts VALUES (1), (2);
+      CREATE TABLE items (id INT PRIMARY KEY, cart_id INT, FOREIGN KEY (cart_id) REFERENCES carts (id) ON DELETE CASCADE);
+      INSERT INTO items VALUES (10, 1), (20, 2);
+      CREATE TRIGGER store.qualified BEFORE INSERT ON store.carts FOR EACH ROW SET @inserted = NEW.id;
       CREATE DATABASE legacy; CREATE TABLE legacy.visits (id INT PRIMARY KEY) ENGINE = Aria
     SQL
     @backup = run_when_idle('take').then { |taken| expect_success(taken).text[/Taken: ([^,]+)/, 1] }
@@ -71,6 +76,17 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     expect(definers).to eq(['owner@%'] * 4)
     expect(value(0, 'SELECT HEX(note) FROM rescue.orders')).to eq(lookalike.unpack1('H*').upcase)
     expect(error_text(dumped)).to include('becomes the definer')
+
+    # The steps of "Undo a mistaken DELETE" in the user guide.
+    rows(0, 'DELETE FROM store.carts WHERE id = 2')
+    expect_success(load_as_owner(dump(*%w[--database store --table store.carts --table items --skip-triggers])))
+    expect_success(lab.exec(0, *%w[mariadb --no-defaults -h 127.0.0.1 -u owner -px], stdin: <<~SQL))
+      START TRANSACTION;
+      INSERT INTO store.carts SELECT * FROM rescue.carts WHERE id NOT IN (SELECT id FROM store.carts);
+      INSERT INTO store.items SELECT * FROM rescue.items WHERE id NOT IN (SELECT id FROM store.items);
+      COMMIT;
+    SQL
+    expect(rows(0, 'SELECT id FROM store.items ORDER BY id').flatten).to eq(%w[10 20])
   end
 
   it 'warns that a dump leaves out old row versions, and includes them with --dump-history' do

@@ -171,8 +171,10 @@ fn run_operator_command(
         BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
         BackupCommand::Verify { backup, .. } => verify::verify_backup_locally(context, backup.as_deref()),
         BackupCommand::Restore(args) => restore::run_restore(context, args, &source_options(source)),
-        BackupCommand::Dump { target, database, table, dump_history } => {
-            dump_tables(context, target, &DumpSelection { database, tables: table, with_history: *dump_history })
+        BackupCommand::Dump { target, database, table, dump_history, skip_triggers } => {
+            let selection =
+                DumpSelection { database, tables: table, with_history: *dump_history, with_triggers: !skip_triggers };
+            dump_tables(context, target, &selection)
         }
         BackupCommand::Unpack(target) => extract::extract_datadir(context, target),
         BackupCommand::Remove { backup } => list_and_remove::remove_backup(context, backup),

@@ -95,13 +95,16 @@ pub enum BackupCommand {
         /// Database to dump
         #[arg(long, value_name = "NAME")]
         database: String,
-        /// Dump only this table; may be repeated
+        /// Dump only this table, given as TABLE or DATABASE.TABLE; may be repeated
         #[arg(long, value_name = "NAME")]
         table: Vec<String>,
         /// Include the old row versions of system-versioned tables; if binlog.gtid_mode is set, the user who loads them
         /// needs the BINLOG REPLAY privilege
         #[arg(long)]
         dump_history: bool,
+        /// Leave out triggers, for example to load the dump next to the original tables
+        #[arg(long)]
+        skip_triggers: bool,
     },
     /// Unpack a backup into a new data directory
     ///

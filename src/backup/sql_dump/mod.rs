@@ -32,11 +32,18 @@ pub struct DumpSelection<'a> {
     pub tables: &'a [String],
     /// Whether to include the old row versions of system-versioned tables.
     pub with_history: bool,
+    pub with_triggers: bool,
 }
 
 impl DumpSelection<'_> {
+    /// Returns the selected tables without the optional prefix `DATABASE.`. Any other dot is part of the table's name.
+    fn table_names(&self) -> impl Iterator<Item = &str> {
+        let prefix = format!("{}.", self.database);
+        self.tables.iter().map(move |table| table.strip_prefix(&prefix).unwrap_or(table))
+    }
+
     fn includes_table(&self, table: &str) -> bool {
-        self.tables.is_empty() || self.tables.iter().any(|selected| selected == table)
+        self.tables.is_empty() || self.table_names().any(|selected| selected == table)
     }
 
     /// Returns whether the dump may include `file`, which is `database/table` in the encoding of file names. That
@@ -129,7 +136,10 @@ fn run_mariadb_dump(
     if selection.with_history {
         command.arg("--dump-history");
     }
-    command.args(["--", selection.database]).args(selection.tables).stdout(Stdio::piped()).stderr(log);
+    if !selection.with_triggers {
+        command.arg("--skip-triggers");
+    }
+    command.args(["--", selection.database]).args(selection.table_names()).stdout(Stdio::piped()).stderr(log);
     let mut dumper = KillOnDropChild::spawn(&mut command)?;
     let dump = dumper.0.stdout.take().context("could not capture the output of mariadb-dump")?;
     // A meter would garble a dump that is shown on the same terminal.

@@ -56,7 +56,7 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
       expect(warning_codes).not_to include('BackupsOnLocalDisk')
     end
 
-    it 'warns of a missing binlog segment until a new backup is taken' do
+    it 'warns of a missing binlog segment until a new backup is taken, and then shows the gap and unsigned files' do
       write_and_archive
       lost = write_and_archive
       write_and_archive
@@ -71,6 +71,16 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
         lab.exec(0, 'touch', '/tmp/resume')
       end
       wait('the warning to clear', 120) { !warning_codes.include?('RecoveryWindowBroken') }
+      wait('status to show the gap', 30) { ctl(0, 'status').text.include?('starts after a gap') }
+      expect([ctl(0, 'diagnose', '--once').text, backup(0, 'list').text]).to all(include('starts after a gap'))
+      expect(log(0, 'backup/galera-backup.log')).to match(/warn.*backup\.window_broken/i).and match(/warn.*backup\.window_starts_after_gap/i)
+
+      key_hint = /key may have changed.*may be EMPTY\. Do not delete.*--no-authentication.*Restore without CredHub.*is ignored/
+      File.write(unsigned = File.join(File.dirname(lost), 'unsigned.binlog.zst'), '')
+      expect(error_text(backup(0, 'list'))).to match(key_hint)
+      wait('status to suggest a changed key', 60) { ctl(0, 'status').text.match?(key_hint) }
+    ensure
+      FileUtils.rm_f(unsigned) if unsigned
     end
 
     it 'reports a stopped backup job' do

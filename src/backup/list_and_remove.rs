@@ -15,7 +15,9 @@ use serde_json::json;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::output::json::{backup_to_json, recovery_window_to_json};
-use crate::output::{print_backup_removed, print_wrapped, render_backup_entry, render_recovery_window};
+use crate::output::{
+    format_authentication_warning, print_backup_removed, print_wrapped, render_backup_entry, render_recovery_window,
+};
 
 /// Warns on stderr if another member reports a backup that this member cannot read. By default, each member stores
 /// backups on its own disk.
@@ -44,7 +46,7 @@ pub(crate) fn warn_about_ignored_files(context: &BackupContext) -> Result<()> {
     let inventory = repository.inventory()?;
     let unauthenticated = [inventory.unauthenticated, repository.segment_inventory(None)?.unauthenticated].concat();
     if let Some(problem) = repository.describe_unauthenticated(&unauthenticated) {
-        cli::print_error("warning", format!("{problem}. If you have that key, add `--authentication-key FILE`"));
+        cli::print_error("warning", format_authentication_warning(&problem));
     }
     let clusters: BTreeSet<&str> = inventory.foreign.iter().map(|stored| stored.manifest.cluster.as_str()).collect();
     for cluster in clusters {

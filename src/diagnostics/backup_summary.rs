@@ -51,14 +51,19 @@ fn explain_missing_status(peers: &[PeerStatus]) -> &'static str {
     }
 }
 
+fn describe_window(window: &RecoveryWindow) -> String {
+    let gap = format!("; the window starts after a gap (earlier points: see `{BACKUP_COMMAND} list`)");
+    format!("{window}; times in UTC{}", if window.starts_after_gap { gap.as_str() } else { "" })
+}
+
 /// Returns the backup line of the status screen.
 pub(crate) fn render_backup_line(peers: &[PeerStatus]) -> String {
     let Some(status) = cluster_backup_status(peers) else { return explain_missing_status(peers).into() };
     let unknown = members_with_unknown_backups(peers, &status);
     let not_listed = (!unknown.is_empty()).then(|| format!("no backup list from {}", format_names(&unknown)));
     match (status.recovery_window(), not_listed) {
-        (Some(window), None) => format!("{window}; times in UTC"),
-        (Some(window), Some(not_listed)) => format!("{window}; times in UTC; {not_listed}"),
+        (Some(window), None) => describe_window(window),
+        (Some(window), Some(not_listed)) => format!("{}; {not_listed}", describe_window(window)),
         (None, Some(not_listed)) => format!("unknown: {not_listed}"),
         (None, None) => match status.best_restore_candidate() {
             None => "none taken yet".into(),

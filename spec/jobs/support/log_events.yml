@@ -149,6 +149,7 @@ Arbitrator:
   garbd.stopping: The arbitrator is stopping `garbd`.
 
 Backup:
+  backup.authentication_failed: Files in the backup repository have no valid signature, and are ignored.
   backup.binlog_unreadable: A local binlog could not be read.
   backup.done: A scheduled backup or verification succeeded.
   backup.due: A scheduled backup or verification is starting.
@@ -157,9 +158,12 @@ Backup:
   backup.list_failed: The backups in the repository could not be listed.
   backup.spawn_failed: A scheduled backup or verification could not be started.
   backup.status_write_failed: The backup job could not write the status file that the agent reads.
+  backup.window_broken: Recent commits cannot be recovered, because a binlog segment is missing, unreadable or cannot be replayed. A new backup usually follows.
+  backup.window_starts_after_gap: The binlogs of older backups do not lead to the start of the recovery window, so some earlier times cannot be restored.
   binlog_archive.active: This member is now archiving the cluster's binlogs.
   binlog_archive.failed: This member failed to archive binlogs.
   binlog_archive.paused: This member cannot archive binlogs at the moment. Archiving usually resumes after the next full backup.
   binlog_archive.standby: This member is not archiving binlogs. Either another member is archiving them, or this member is not ready.
   chown.failed: The backup job could not set up a backup directory while running as root. This event is expected on some network file systems.
+  sandbox.setup_failed: The backup job could not create the directory in which it verifies backups. Verification fails until the cause is fixed and the job is restarted.
   scratch.orphaned: The backup job killed a temporary `mariadbd` process left over from an earlier task.

@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use galera::timestamp::Timestamp;
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::child_command::own_program_command;
 use host::{clock, log, sql};
@@ -19,6 +20,7 @@ use super::BackupDaemon;
 use super::segment_cache::SegmentCache;
 use crate::config::CronSchedule;
 use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
+use crate::output::format_authentication_warning;
 use crate::repository::{BackupInventory, ForeignRepository};
 use crate::rules::task_assignment_and_schedule::{DueTask, DueTaskInputs, due_tasks};
 use crate::sandbox::Sandbox;
@@ -92,11 +94,15 @@ impl BackupDaemon<'_> {
         let failures =
             [BackupTask::Take, BackupTask::Verify, BackupTask::Prune].map(|task| self.context.last_failure(task));
         let known_breaks = breaks_of(&self.lock_state().recovery_window).to_vec();
+        let known_gap_end = gap_end_of(&self.lock_state().recovery_window);
+        let new_gap_end =
+            |window: &Option<RecoveryWindow>| gap_end_of(window).filter(|end| Some(*end) != known_gap_end);
         let is_listing_due = cache.count_poll();
         let listed = self.list_repository(cache, is_listing_due).and_then(|(backups, window)| {
-            // Confirm a new break. The cache lacks what other members archive, and a listing can miss a file that is
-            // written while it runs.
-            match breaks_of(&window).iter().all(|found| known_breaks.contains(found)) {
+            // Confirm a new break or gap. The cache lacks what other members archive, and a listing can miss a file
+            // that is written while it runs.
+            match breaks_of(&window).iter().all(|found| known_breaks.contains(found)) && new_gap_end(&window).is_none()
+            {
                 true => Ok((backups, window)),
                 false => self.list_repository(cache, true),
             }
@@ -104,6 +110,9 @@ impl BackupDaemon<'_> {
         let (backups, window) = listed.inspect_err(|e| self.on_list_failure(e)).ok()?;
         for found in breaks_of(&window).iter().filter(|found| !known_breaks.contains(found)) {
             log::warn("backup.window_broken", &[("reason", found)]);
+        }
+        if let Some(from) = new_gap_end(&window) {
+            log::warn("backup.window_starts_after_gap", &[("from", &from)]);
         }
         for failure in failures.into_iter().flatten() {
             if let Err(e) = self.context.update_failure(failure, &backups) {
@@ -154,7 +163,7 @@ impl BackupDaemon<'_> {
         state.authentication_failure = problem.map(|reason| BackupTaskFailure {
             task: BackupTask::Authenticate,
             failed_at: clock::now(),
-            reason,
+            reason: format_authentication_warning(&reason),
             last_success: None,
         });
     }
@@ -219,6 +228,11 @@ impl BackupDaemon<'_> {
 
 fn breaks_of(window: &Option<RecoveryWindow>) -> &[WindowBreak] {
     window.as_ref().map_or(&[], |window| &window.breaks)
+}
+
+/// Returns the start of the window if a gap precedes it.
+fn gap_end_of(window: &Option<RecoveryWindow>) -> Option<Timestamp> {
+    window.as_ref().filter(|window| window.starts_after_gap).map(|window| window.from)
 }
 
 /// Starts a backup or verification in a child process, so that hung threads and memory are released when it exits.

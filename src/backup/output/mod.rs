@@ -58,6 +58,17 @@ pub(crate) fn format_non_innodb_warning(tables: &[String]) -> Option<String> {
     })
 }
 
+/// Puts the most dangerous explanation before `problem`, which describes files that fail authentication. After the loss
+/// of all disks and of the key, nothing else shows that the cluster is empty.
+pub(crate) fn format_authentication_warning(problem: &str) -> String {
+    format!(
+        "the authentication key may have changed, and if all disks were lost, this cluster may be EMPTY. Do not delete \
+         the ignored files: they may be the only real backups. Read them with `--authentication-key FILE` or \
+         `--no-authentication`; see \"Restore without CredHub\" in docs/src/how-to/back-up/disaster-recovery.md. \
+         {problem}"
+    )
+}
+
 fn format_labeled_line(label: &str, text: &str) -> String {
     wrap_after_prefix(&format!("  {label:<10} "), text)
 }
@@ -77,7 +88,9 @@ pub(crate) fn render_recovery_window(window: &RecoveryWindow, current_uuids: &[U
     let is_current = current_uuids.is_empty() || current_uuids.contains(&window.state_uuid);
     let subject = if is_current { "The cluster" } else { "No backup has the cluster's state UUID. The newest other data" };
     let breaks = window.breaks.iter().map(|found| format!("Later commits are NOT recoverable: {found}."));
-    let sentences = std::iter::once(format!("{subject} is {window}.")).chain(breaks);
+    let gap = "The window starts after a gap. For earlier points, see the Binlogs line of each older backup.";
+    let gap = window.starts_after_gap.then(|| gap.to_owned());
+    let sentences = std::iter::once(format!("{subject} is {window}.")).chain(gap).chain(breaks);
     sentences.map(|sentence| wrap_indented("", &sentence)).collect::<Vec<_>>().join("\n")
 }
 

@@ -26,15 +26,18 @@ pub struct RecoveryWindow {
     /// Name of the backup that reaches `to`.
     pub backup: String,
     pub state_uuid: Uuid,
-    /// Whether binlogs are archived. If not, only the full backups between `from` and `to` can be restored.
+    /// Whether any binlogs have been archived. If not, only the full backups between `from` and `to` can be restored.
     pub has_binlogs: bool,
+    /// Whether the same data has older backups whose binlogs do not lead to `from`. This is what remains of a break
+    /// once a newer backup exists.
+    pub starts_after_gap: bool,
     /// The reasons why commits after `to` cannot be recovered. A new backup clears them and starts a new window.
     pub breaks: Vec<WindowBreak>,
 }
 
 impl Display for RecoveryWindow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scope = if self.has_binlogs { "" } else { " (full backups only)" };
+        let scope = if self.has_binlogs { "" } else { " (no archived binlogs)" };
         write!(f, "recoverable from {} to {}{scope}, ", self.from, self.to)?;
         match self.verified_to {
             Some(time) => write!(f, "verified up to {time}"),
@@ -315,6 +318,11 @@ fn find_window(reaches: &[BackupReach], chains: &BTreeMap<&str, ChainIndex>) -> 
             oldest = reach;
         }
     }
+    let starts_after_gap = current.iter().any(|reach| {
+        // An unbroken chain that ends before a new backup has no gap: the archiver has not caught up yet.
+        reach.backup.manifest.sequence_number < oldest.backup.manifest.sequence_number
+            && (reach.stopped_by.is_some() || !share_chain(reach.backup, oldest.backup))
+    });
     let in_window = current.iter().filter(|reach| {
         reach.backup.manifest.sequence_number >= oldest.backup.manifest.sequence_number
             && (!has_binlogs || share_chain(reach.backup, best.backup))
@@ -340,6 +348,7 @@ fn find_window(reaches: &[BackupReach], chains: &BTreeMap<&str, ChainIndex>) -> 
         backup: best.backup.manifest.name.clone(),
         state_uuid: best.backup.manifest.position.state_uuid(),
         has_binlogs,
+        starts_after_gap,
         breaks: best.stopped_by.iter().cloned().chain(without_backup).collect(),
     })
 }

@@ -114,6 +114,26 @@ fn window_is_the_newest_period_without_a_gap() {
 }
 
 #[test]
+fn gap_before_the_window_stays_visible_while_older_backups_exist() {
+    let rows = [
+        ("1 6", "1-4 4-9", false, "binlogs connect the backups"),
+        ("1 6", "1-4", false, "the archiver has not reached the new backup yet"),
+        ("n1 n6", "", false, "binlogs are not archived"),
+        ("1h 6", "6-9", false, "the older backup is from before a restore"),
+        ("6", "1-4 5-9", false, "the backup before the gap has expired"),
+        ("1 6", "1-4 5-9", true, "a segment is missing"),
+        ("1 6", "5-9", true, "a lifecycle rule deleted the oldest segments"),
+        ("1*>4T 6", "1-9", true, "a replay failed"),
+        ("1 b6", "1-4 b6-9", true, "the newer backup started a new chain"),
+    ];
+    check_all_rows(rows, |(stored, archived, expected, case)| {
+        let window = window(stored, archived).unwrap();
+        assert_eq!(window.starts_after_gap, expected, "{case}");
+        assert_eq!(crate::output::render_recovery_window(&window, &[]).contains("after a gap"), expected, "{case}");
+    });
+}
+
+#[test]
 fn window_says_whether_it_has_binlogs_and_is_verified() {
     assert_eq!(
         window("1*>4", "1-9").unwrap().to_string(),
@@ -121,7 +141,7 @@ fn window_says_whether_it_has_binlogs_and_is_verified() {
     );
     assert_eq!(
         window("n1 n2", "").unwrap().to_string(),
-        "recoverable from 1970-01-01 00:00:01 to 1970-01-01 00:00:02 (full backups only), not verified"
+        "recoverable from 1970-01-01 00:00:01 to 1970-01-01 00:00:02 (no archived binlogs), not verified"
     );
 }
 

@@ -32,6 +32,7 @@ pub(super) fn healthy_backup_status() -> MemberBackupStatus {
         backup: BACKUP.into(),
         state_uuid: backup.position.state_uuid(),
         has_binlogs: true,
+        starts_after_gap: false,
         breaks: Vec::new(),
     };
     MemberBackupStatus {
@@ -88,9 +89,11 @@ fn backup_problems_raise_their_warning_and_unknown_backups_are_not_denied() {
         status.failures = vec![failure(BackupTask::List)];
     };
     let window = "recoverable from 2023-11-14 21:50:00 to 2023-11-14 22:13:18, verified up to 2023-11-14 21:55:00";
+    let after_gap = format!("{window}; times in UTC; the window starts after a gap (earlier points: see `galera-ctl");
     let rows = [
         (all_reachable([0, 1, 2].map(primary_of_three)), vec![], "not configured"),
         (all_members_report(|_| {}), vec![], window),
+        (all_members_report(|s| window_of(s).starts_after_gap = true), vec![], &after_gap),
         (all_members_report(remove_backups), vec![NoVerifiedBackup], "none taken yet"),
         (
             all_members_report(|s| window_of(s).breaks.push(missing_segment_after(8))),

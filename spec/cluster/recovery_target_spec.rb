@@ -18,6 +18,7 @@ RSpec.describe 'recovery targets', type: :cluster do
   def new_backup = expect_success(run('take')).text[/Taken: ([^,]+)/, 1]
   def transactions(*args) = backup(0, 'transactions', *args, '--json').out.lines.map { |line| JSON.parse(line) }
   def insert(ids) = rows(0, ids.map { |id| "INSERT INTO #{database}.t VALUES (#{id})" }.join('; '))
+  def plan_for(*args) = JSON.parse(expect_success(run('restore', *args, '--json')).out)
   def dump(*args) = expect_success(run('dump', *args, '--database', database, '--table', 't'))
   def ids_in(dump) = dump.out.scan(/\((\d+)\)[,;]$/).flatten.map(&:to_i)
   def seqno = value(0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_last_committed'").to_i
@@ -77,6 +78,7 @@ RSpec.describe 'recovery targets', type: :cluster do
     SQL
     time = Time.now.getlocal('-09:30') - 1
     rows(0, "DELETE FROM #{database}.parent WHERE id > 100")
+    rows(0, 'CREATE DATABASE scratch; USE scratch; CREATE TABLE parent (id INT PRIMARY KEY)')
     summaries = archived(name).map { |entry| entry['summary'].gsub("#{database}.", '') }
     expect(summaries).to include('INSERT parent (300 rows), INSERT t (300 rows)', 'UPDATE parent (20 rows)', 'DELETE parent (200 rows)')
 
@@ -85,11 +87,19 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(kinds.call('--until', time.iso8601(3))).to eq(%w[CREATE CREATE INSERT UPDATE])
     text = backup(0, 'transactions', name).out
     expect(text).to match(/^\d+ +\d{4}-\S+ \S+ +0-1-\d+ +DELETE #{database}.parent \(200 rows\)$/)
+    expect(text).to match(/ CREATE DATABASE scratch\n.* CREATE TABLE parent \(default database scratch\)$/)
     expect(text).not_to include('secret')
+
+    new_backup
+    since = backup(0, 'transactions').text[/Earlier transactions, back to .* are not shown. To list them, add `--since (\S+)`/, 1]
+    expect(backup(0, 'transactions', '--since', since.to_s).text).to include('Transactions after').and(satisfy { |list| !list.include?('not shown') })
   end
 
   it 'names the backup in the advice for an unreachable target, and the backup that reaches further' do
     insert(1..3)
+    archived(name)
+    archived(name)
+    same_chain = new_backup
     archived(name)
     lab.monit(0, 'stop', 'backup')
     wait('the backup job to stop') { !lab.exec(0, 'pgrep', '-x', 'galera-backup').ok? }
@@ -102,6 +112,15 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(ids_in(dump(*advice.split))).to eq([1, 2, 3])
     expect(run('restore', name, '--to-end').text).to include('recoverable from', "backup #{newer} reaches further")
     expect(run('restore', '--to-end').text).to include("Backup #{newer}").and(satisfy { |text| !text.include?('reaches further') })
+    expect(plan_for(name, '--to-end').dig('recovery_window', 'backup')).to eq(same_chain)
+
+    # Delete the segment with the first INSERT after the backup.
+    first = transactions(name, '--table', "#{database}.t").filter_map { |entry| entry['seqno'] }.first
+    segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.zst')].group_by { |file| File.dirname(file) }.values
+    chain = segments.max_by { |files| files.map { |file| File.mtime(file) }.max }
+    File.delete(chain.sort.find { |file| File.basename(file).split('-')[2].to_i >= first })
+    expect(backup(0, 'transactions', name).text).to include("To list later transactions: `galera-ctl backup transactions #{same_chain}`")
+    expect(status_and_error(run('restore', name, '--to-end'))).to match([1, /segment is missing.* later point, use backup #{same_chain}/])
   ensure
     lab.monit(0, 'start', 'backup')
   end
@@ -118,8 +137,7 @@ RSpec.describe 'recovery targets', type: :cluster do
 
     # The newest backup contains the mistake, so the plan must use the previous one.
     target = ['--to-end', '--skip-transaction', mistake]
-    plan = JSON.parse(expect_success(run('restore', *target, '--json')).out)
-    expect(plan).to include('backup' => name, 'skipped' => [include('id' => mistake)], 'recovery_window' => include('from', 'to'))
+    expect(plan_for(*target)).to include('backup' => name, 'skipped' => [include('id' => mistake)], 'recovery_window' => include('from', 'to'))
     expect(expect_success(run(*command_from_plan(run('restore', *target)))).text).to include("without transaction #{mistake}")
     wait_healthy
     expect(value(0, "SELECT COUNT(*) FROM #{database}.t")).to eq('42')
@@ -130,6 +148,12 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(status_and_error(run('restore', '--before-transaction', reused))).to match([1, /ambiguous.*#{newer}/])
     expect(run('restore', newer, '--before-transaction', reused).text).to include("First left out transaction #{reused} at")
     expect(run('restore', '--before-transaction', last).text).to include("Backup #{name}")
+
+    # The restore has started a new state UUID.
+    old_plan = plan_for(name, '--to-end')
+    expect(old_plan).to include('backup_that_reaches_further' => nil, 'ignores_other_state_uuids' => false)
+    expect(old_plan.dig('recovery_window', 'state_uuid')).not_to eq(plan_for('--to-end').dig('recovery_window', 'state_uuid'))
+    expect(run('restore', '--to-end').text).to include('also has backups with another state UUID', 'galera-ctl backup list')
   end
 end
 

@@ -20,6 +20,10 @@ pub struct ArchivedTransaction {
     pub time: Timestamp,
     /// The start of a DDL statement; empty for row changes.
     pub statement: String,
+    /// Whether the DDL statement continues after `statement`.
+    pub is_truncated: bool,
+    /// The database that `USE` had selected for a DDL statement; empty if there was none.
+    pub default_database: String,
     pub changes: Vec<TableChange>,
 }
 
@@ -29,17 +33,23 @@ impl ArchivedTransaction {
         (self.id.index == 0).then_some(BinlogCommitId { seqno: self.id.seqno, time: self.time })
     }
 
-    /// Returns the start of the DDL statement, or else the row changes.
+    /// Returns the start of the DDL statement with its default database, or else the row changes.
     pub fn summary(&self) -> String {
-        if self.changes.is_empty() {
+        if !self.changes.is_empty() {
+            return self.changes.iter().map(TableChange::to_string).collect::<Vec<_>>().join(", ");
+        }
+        // For a statement on a database, the binlog records that database instead of the default one.
+        let object = self.statement.split_whitespace().nth(1).unwrap_or_default().to_uppercase();
+        if self.default_database.is_empty() || ["DATABASE", "SCHEMA"].contains(&object.as_str()) {
             return self.statement.clone();
         }
-        self.changes.iter().map(TableChange::to_string).collect::<Vec<_>>().join(", ")
+        format!("{} (default database {})", self.statement, self.default_database)
     }
 
     /// Returns whether the transaction changes the table `name`, which is `TABLE` or `DATABASE.TABLE`.
     ///
-    /// DDL is not parsed. A statement matches if it has the table's name as a word, or drops the table's database.
+    /// DDL is not parsed. A statement matches if it has the table's name as a word and may change the table's
+    /// database, or if it drops that database.
     pub fn changes_table(&self, name: &str) -> bool {
         let (database, table) = name.split_once('.').map_or((None, name), |(database, table)| (Some(database), table));
         let changes_rows =
@@ -47,8 +57,18 @@ impl ArchivedTransaction {
         let drops_a_database =
             ["DROP DATABASE", "DROP SCHEMA"].iter().any(|start| self.statement.to_uppercase().starts_with(start));
         self.changes.iter().any(changes_rows)
-            || contains_word(&self.statement, table)
+            || contains_word(&self.statement, table) && database.is_none_or(|name| self.may_change_database(name))
             || drops_a_database && database.is_none_or(|name| contains_word(&self.statement, name))
+    }
+
+    /// Returns false only if the DDL statement cannot change a table in `database`. Case is ignored, because of
+    /// `lower_case_table_names`.
+    fn may_change_database(&self, database: &str) -> bool {
+        let statement = self.statement.to_lowercase();
+        let database = database.to_lowercase();
+        // `CREATE` names its table first. Other statements can go on to name more, as in `ALTER ... RENAME TO`.
+        let may_name_more_tables = self.is_truncated && !statement.starts_with("create");
+        may_name_more_tables || self.default_database.to_lowercase() == database || contains_word(&statement, &database)
     }
 }
 
@@ -89,6 +109,8 @@ pub(crate) fn read_transactions(
                 gtid: transaction.gtid,
                 time: transaction.time,
                 statement: transaction.summary,
+                is_truncated: transaction.is_truncated,
+                default_database: transaction.default_database,
                 changes: std::mem::take(&mut rows).changes,
             })?;
         }
@@ -110,9 +132,12 @@ mod tests {
             id: TransactionId { seqno: 1, index: 1 },
             gtid: Gtid { domain_id: 0, server_id: 1, sequence: 1 },
             time: Timestamp(0),
-            statement: statement.into(),
+            statement: statement.trim_end_matches("...").into(),
+            is_truncated: statement.ends_with("..."),
+            default_database: "shop".into(),
             changes: Vec::new(),
         };
+        let in_scratch = |statement| ArchivedTransaction { default_database: "scratch".into(), ..ddl(statement) };
         let delete = |database: &str, table: &str| ArchivedTransaction {
             changes: vec![TableChange {
                 kind: ChangeKind::Delete,
@@ -127,6 +152,11 @@ mod tests {
             (delete("wiki", "orders"), [true, false]),
             (delete("shop", "orders_old"), [false, false]),
             (ddl("DROP TABLE `a`,`orders`"), [true, true]),
+            (in_scratch("CREATE TABLE `orders`..."), [true, false]),
+            (in_scratch("DROP TABLE `orders`"), [true, false]),
+            (in_scratch("DROP TABLE `shop`.`orders`"), [true, true]),
+            (in_scratch("RENAME TABLE orders TO SHOP.orders"), [true, true]),
+            (in_scratch("ALTER TABLE orders ADD note CHAR..."), [true, true]),
             (ddl("TRUNCATE old_orders"), [false, false]),
             (ddl("drop database shop"), [true, true]),
             (ddl("DROP DATABASE wiki"), [true, false]),

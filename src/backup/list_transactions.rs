@@ -11,8 +11,8 @@ use crate::archived_transaction::ArchivedTransaction;
 use crate::context_and_task_lock::BackupContext;
 use crate::output::json::transaction_to_json;
 use crate::output::print_wrapped;
-use crate::restore_point::{RestorePoint, select_backup};
-use crate::rules::recovery_target::{RecoveryTarget, chain_of};
+use crate::restore_point::{RestorePoint, archive_gap, select_backup};
+use crate::rules::recovery_target::{RecoveryTarget, backups_beyond, chain_of, earliest_recovery_time};
 
 /// Prints the archived transactions that follow a backup and match the filters in `args`.
 pub fn list_transactions(context: &BackupContext, args: &TransactionsArgs) -> Result<ProgramExit> {
@@ -26,26 +26,41 @@ pub fn list_transactions(context: &BackupContext, args: &TransactionsArgs) -> Re
         print_line!("{:<12}  {:<19}  {:<15}  CHANGE", "ID", "TIME", "GTID");
     }
     // Read past `--until`: a statement that started in time may have committed much later.
-    let RestorePoint { stored, replay, .. } =
-        RestorePoint::resolve(&context.repository, stored, RecoveryTarget::EndOfLogs, None, |transaction| {
+    let listed =
+        RestorePoint::resolve(&context.repository, stored.clone(), RecoveryTarget::EndOfLogs, None, |transaction| {
             if matches_filters(args, transaction) {
                 print_line!("{}", format_transaction(transaction, args.json));
             }
-        })?;
+        });
     let backups = context.repository.inventory()?.backups;
-    let next = backups.iter().find(|entry| {
-        entry.manifest.sequence_number > stored.manifest.sequence_number && chain_of(entry) != chain_of(&stored)
-    });
-    let end = replay.last_applied.map_or(stored.manifest.finished_at, |last| last.time);
-    print_note(&match next {
-        None => format!("These binlogs end at {end}. Nothing later has been archived yet."),
-        Some(next) => format!(
+    let older: Vec<_> =
+        backups.iter().take_while(|other| other.manifest.name != stored.manifest.name).cloned().collect();
+    if args.backup.is_none()
+        && args.since.is_none()
+        && let Some(earliest) = earliest_recovery_time(&older)
+    {
+        let since = earliest.to_string().replace(' ', "T");
+        print_note(&format!(
+            "Earlier transactions, back to {earliest}, are not shown. To list them, add `--since {since}`."
+        ));
+    }
+    let gap = listed.as_ref().err().and_then(archive_gap);
+    let end = match &listed {
+        Ok(point) => Some(point.replay.last_applied.as_ref().map_or(stored.manifest.finished_at, |last| last.time)),
+        Err(_) => gap.map(|gap| gap.time),
+    };
+    match (end, backups_beyond(&backups, &stored, gap).find(|next| chain_of(next).is_some())) {
+        (Some(end), Some(next)) => print_note(&format!(
             "These binlogs end at {end}, followed by a restore or a gap. To list later transactions: \
              `{BACKUP_COMMAND} transactions {}`",
             next.manifest.name
-        ),
-    });
-    Ok(ProgramExit::Done)
+        )),
+        (Some(end), None) if gap.is_none() => {
+            print_note(&format!("These binlogs end at {end}. Nothing later has been archived yet."));
+        }
+        _ => {}
+    }
+    listed.map(|_| ProgramExit::Done)
 }
 
 fn matches_filters(args: &TransactionsArgs, transaction: &ArchivedTransaction) -> bool {

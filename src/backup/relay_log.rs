@@ -147,6 +147,8 @@ mod tests {
             id: TransactionId { seqno, index: 0 },
             gtid: Gtid { domain_id: 0, server_id: 1, sequence: 0 },
             time: Timestamp(0),
+            is_truncated: false,
+            default_database: String::new(),
             statement: String::new(),
             changes: Vec::new(),
         }

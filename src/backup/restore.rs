@@ -32,7 +32,11 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
     let (peers, cluster) = (context.poll_members(), &context.member.cluster.name);
     ensure_same_release_series(context, &point.stored.manifest)?;
     let (inventory, segments) = context.repository.inventory_with_segments()?;
-    let window = BackupCoverage::new(&inventory.backups, &segments).window;
+    let manifest = &point.stored.manifest;
+    let window = BackupCoverage::new(&inventory.backups, &segments).window_of(&manifest.name, &segments);
+    let (same_uuid, other_uuids): (Vec<_>, Vec<_>) = (inventory.backups.into_iter())
+        .partition(|stored| stored.manifest.position.state_uuid() == manifest.position.state_uuid());
+    let latest_window = BackupCoverage::new(&same_uuid, &segments).window;
     let plan = RestorePreview {
         cluster,
         local_member: &context.member.instance,
@@ -40,6 +44,8 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
         target: recovery_request(&args.restore_point).target,
         replay: &point.replay,
         window: window.as_ref(),
+        latest_window: latest_window.as_ref(),
+        ignores_other_state_uuids: args.restore_point.backup.is_none() && !other_uuids.is_empty(),
         peers: &peers,
     };
     if args.json {

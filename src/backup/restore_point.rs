@@ -14,8 +14,8 @@ use protocol::backup::manifest_and_retention::StoredBackup;
 use crate::archived_transaction::{ArchivedTransaction, read_transactions};
 use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::recovery_target::{
-    IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable,
-    earliest_recovery_time, segment_spans,
+    ArchiveEnd, IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable,
+    backups_beyond, earliest_recovery_time, segment_spans,
 };
 use crate::rules::restored_gtids::RestoredGtids;
 use crate::segment_fetcher::{BinlogSpool, SegmentFetcher, SpooledBinlog};
@@ -44,6 +44,14 @@ pub(crate) fn select_backup(
     })
 }
 
+/// Returns the last transaction before the missing segment, if that is why [`RestorePoint::resolve`] has failed.
+pub(crate) fn archive_gap(error: &anyhow::Error) -> Option<&ArchiveEnd> {
+    match error.downcast_ref() {
+        Some(TargetUnreachable::ArchiveGap(end)) => Some(end),
+        _ => None,
+    }
+}
+
 /// A backup, with the binlog segments and transactions that must be replayed to reach a recovery target.
 #[derive(Debug)]
 pub(crate) struct RestorePoint {
@@ -61,15 +69,24 @@ impl RestorePoint {
         args: &RestorePointArgs,
         spool_dir: Option<&Path>,
     ) -> Result<RestorePoint> {
+        let backups = repository.inventory()?.backups;
         if let Some(time) = args.to_time
-            && let Some(earliest) = earliest_recovery_time(&repository.inventory()?.backups)
+            && let Some(earliest) = earliest_recovery_time(&backups)
             && time < earliest
         {
             bail!("cannot restore to {time} UTC. The earliest recovery point is {earliest} UTC");
         }
         let request = recovery_request(args);
         let stored = select_backup(repository, args.backup.as_deref(), request.clone())?;
-        RestorePoint::resolve(repository, stored, request, spool_dir, |_| ())
+        RestorePoint::resolve(repository, stored.clone(), request, spool_dir, |_| ()).map_err(|error| {
+            let is_usable = |other: &&StoredBackup| {
+                !other.is_corrupt() && other.manifest.position.state_uuid() == stored.manifest.position.state_uuid()
+            };
+            match archive_gap(&error).and_then(|gap| backups_beyond(&backups, &stored, Some(gap)).find(is_usable)) {
+                Some(later) => anyhow!("{error:#}. To restore a later point, use backup {}", later.manifest.name),
+                None => error,
+            }
+        })
     }
 
     /// Reads the archived binlogs up to the recovery target and plans the replay. Calls `on_transaction` for each

@@ -79,9 +79,11 @@ pub enum BackupCommand {
     ///
     /// Each line has the transaction's ID, time and GTID, and then the start of its DDL statement or the number of rows
     /// that it changed in each table. Column values are never shown.
+    ///
+    /// The list starts at a backup, by default the newest one. Use --since to list earlier transactions.
     #[command(after_help = examples(&[
         ("Find a DROP TABLE", "galera-ctl backup transactions --since 2026-11-21T13:00 | grep DROP"),
-        ("Find a mistaken DELETE", "galera-ctl backup transactions --table shop.orders | grep DELETE"),
+        ("Find a mistaken DELETE", "galera-ctl backup transactions --since 2026-11-20T00:00 --table shop.orders"),
     ]))]
     Transactions(TransactionsArgs),
     /// Print a database or some tables from a backup as SQL

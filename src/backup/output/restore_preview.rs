@@ -26,13 +26,18 @@ pub struct RestorePreview<'a> {
     pub backup: &'a StoredBackup,
     pub target: RecoveryTarget,
     pub replay: &'a ReplayPlan,
+    /// The window that contains the backup.
     pub window: Option<&'a RecoveryWindow>,
+    /// The most recent window with the backup's state UUID.
+    pub latest_window: Option<&'a RecoveryWindow>,
+    /// Whether the backup was selected automatically although there are backups with other state UUIDs.
+    pub ignores_other_state_uuids: bool,
     pub peers: &'a [PeerStatus],
 }
 
 impl Display for RestorePreview<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RestorePreview { cluster, local_member: local_name, backup, target, replay, window, peers } = self;
+        let RestorePreview { cluster, local_member: local_name, backup, target, replay, window, peers, .. } = self;
         let mut lines = vec!["What is restored".to_owned(), format_labeled_line("Backup", &backup.manifest.name)];
         lines.extend(render_backup_details(backup));
         let logs = match replay.applied {
@@ -43,6 +48,14 @@ impl Display for RestorePreview<'_> {
         lines.push(format_labeled_line("Binlogs", &logs));
         let non_innodb = format_non_innodb_warning(&backup.manifest.non_innodb_tables);
         lines.extend(non_innodb.map(|warning| format_labeled_line("WARNING", &warning)));
+        if self.ignores_other_state_uuids {
+            let advice = format!(
+                "this backup was selected automatically, and the repository also has backups with another state UUID. \
+                 If the cluster was rebuilt or restored, your data may be in one of those. Run `{BACKUP_COMMAND} \
+                 list`, and name the backup to restore."
+            );
+            lines.push(format_labeled_line("NOTE", &advice));
+        }
         lines.push("\nRecovery target".into());
         lines.push(render_target_transactions(&backup.manifest, *target, replay));
         if let Some(window) = window {
@@ -99,13 +112,13 @@ impl Display for RestorePreview<'_> {
 }
 
 impl RestorePreview<'_> {
-    /// Returns the recovery window if it ends later than this restore does, unless the operator has chosen the earlier
+    /// Returns the latest window if it ends later than this restore does, unless the operator has chosen the earlier
     /// point with a time or a transaction.
     fn window_that_reaches_further(&self) -> Option<&RecoveryWindow> {
         let manifest = &self.backup.manifest;
         let backup_time = manifest.chain_position.as_ref().map_or(manifest.finished_at, |point| point.time);
         let reached = self.replay.last_applied.as_ref().map_or(backup_time, |last| last.time.max(backup_time));
-        self.window.filter(|window| match self.target {
+        self.latest_window.filter(|window| match self.target {
             RecoveryTarget::Backup => window.to > reached,
             RecoveryTarget::EndOfLogs => window.to > reached && window.backup != manifest.name,
             RecoveryTarget::Time(_) | RecoveryTarget::Transaction(_) | RecoveryTarget::BeforeTransaction(_) => false,
@@ -133,6 +146,7 @@ impl RestorePreview<'_> {
             "skipped": self.replay.skipped.iter().map(transaction_to_json).collect::<Vec<_>>(),
             "recovery_window": self.window.map(recovery_window_to_json),
             "backup_that_reaches_further": self.window_that_reaches_further().map(|window| &window.backup),
+            "ignores_other_state_uuids": self.ignores_other_state_uuids,
             "members": self.peers.iter().map(member_to_json).collect::<Vec<_>>(),
             "disk_bytes_needed": disk_bytes_for_restore(manifest.data_bytes),
             "confirm_command": self.confirm_arguments(options).join(" "),

@@ -166,7 +166,7 @@ impl RecoveryRequest {
     }
 
     /// Selects the backup to restore: the newest one that precedes the target and is not known to be corrupt. If there
-    /// is none, returns the oldest, so that planning reports the reason.
+    /// is none, returns the oldest, preferably with a binlog position, so that planning reports the reason.
     ///
     /// Transaction IDs restrict the choice to the binlog chain that has them. Fails if several chains do. For the end
     /// of the binlogs, the backup that reaches the end of the recovery window is preferred.
@@ -182,7 +182,8 @@ impl RecoveryRequest {
             // Among equal keys, `max_by_key` returns the last, which is the newest backup.
             let best =
                 usable.max_by_key(|stored| window.as_ref().is_some_and(|window| window.backup == stored.manifest.name));
-            best.or(candidates.first()).copied()
+            let oldest = candidates.iter().min_by_key(|stored| chain_of(stored).is_none());
+            best.or(oldest).copied()
         };
         let mut selected: Vec<&StoredBackup> = chain_id_ranges(backups, segments)
             .into_iter()
@@ -203,6 +204,20 @@ impl RecoveryRequest {
 /// Returns the name of the backup's binlog chain; `None` if the backup has no binlog position.
 pub fn chain_of(stored: &StoredBackup) -> Option<&str> {
     stored.manifest.chain_position.as_ref().map(|point| point.chain.as_str())
+}
+
+/// Returns the backups, oldest first, that have transactions which the binlogs of `stored` do not reach: those of later
+/// chains, and those after `gap` in its own chain.
+pub fn backups_beyond<'a>(
+    backups: &'a [StoredBackup],
+    stored: &'a StoredBackup,
+    gap: Option<&'a ArchiveEnd>,
+) -> impl Iterator<Item = &'a StoredBackup> {
+    backups.iter().filter(move |other| {
+        let last_id = other.manifest.chain_position.as_ref().map(last_id_in_backup);
+        other.manifest.sequence_number > stored.manifest.sequence_number
+            && (chain_of(other) != chain_of(stored) || gap.is_some_and(|gap| last_id > Some(gap.id)))
+    })
 }
 
 /// Returns the ID of the last transaction in the backup at `point`.

@@ -49,7 +49,7 @@ fn commit_id(seqno: u64) -> BinlogCommitId {
 }
 
 fn commit(n: u64) -> BinlogTransaction {
-    BinlogTransaction { gtid: gtid(n), time: time(n), seqno: Some(n), summary: String::new() }
+    BinlogTransaction { seqno: Some(n), ..BinlogTransaction::new(gtid(n), time(n)) }
 }
 
 fn ddl(n: u64) -> BinlogTransaction {

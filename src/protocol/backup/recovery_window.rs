@@ -137,19 +137,30 @@ impl<'a> BackupCoverage<'a> {
     ///
     /// The window ignores backups whose state UUID or MariaDB series differs from that of the newest usable backup.
     pub fn new(backups: &'a [StoredBackup], segments: &[BinlogSegment]) -> BackupCoverage<'a> {
-        let mut by_chain: BTreeMap<&str, Vec<&BinlogSegment>> = BTreeMap::new();
-        for segment in segments.iter().filter(|segment| segment.after.seqno < segment.last.seqno) {
-            by_chain.entry(&segment.chain).or_default().push(segment);
-        }
-        let chains: BTreeMap<&str, ChainIndex> =
-            by_chain.into_iter().map(|(name, segments)| (name, ChainIndex::new(segments))).collect();
+        let chains = index_chains(segments);
         let reaches: Vec<BackupReach> = backups
             .iter()
             .filter(|backup| !backup.is_corrupt())
             .map(|backup| find_reach(backup, backups, chain_of(backup).and_then(|name| chains.get(name))))
             .collect();
-        let window = find_window(&reaches, &chains);
+        let window = find_window(&current_reaches(&reaches), &reaches, &chains);
         BackupCoverage { reaches, window }
+    }
+
+    /// Returns the window that contains the backup called `name`, which may be an earlier one than [`Self::window`].
+    /// Returns `None` if that backup is corrupt or does not exist.
+    pub fn window_of(&self, name: &str, segments: &[BinlogSegment]) -> Option<RecoveryWindow> {
+        let chosen = self.reach_of(name)?.backup;
+        let mut connected: Vec<&BackupReach> = Vec::new();
+        for reach in self.reaches.iter().filter(|reach| chain_of(reach.backup) == chain_of(chosen)) {
+            let is_connected = reach.backup.manifest.sequence_number <= chosen.manifest.sequence_number
+                || chain_of(chosen).is_none()
+                || connected.iter().any(|earlier| earlier.connects_to(reach.backup));
+            if is_connected && reach.backup.manifest.position.state_uuid() == chosen.manifest.position.state_uuid() {
+                connected.push(reach);
+            }
+        }
+        find_window(&connected, &self.reaches, &index_chains(segments))
     }
 
     /// Returns the reach of the backup called `name`; `None` if that backup is corrupt or does not exist.
@@ -186,6 +197,14 @@ impl<'a> BackupCoverage<'a> {
         let starts = later.filter_map(|other| Some(other.manifest.chain_position.as_ref()?.last_commit));
         starts.fold(reach.archived_end, BinlogCommitId::min)
     }
+}
+
+fn index_chains(segments: &[BinlogSegment]) -> BTreeMap<&str, ChainIndex<'_>> {
+    let mut by_chain: BTreeMap<&str, Vec<&BinlogSegment>> = BTreeMap::new();
+    for segment in segments.iter().filter(|segment| segment.after.seqno < segment.last.seqno) {
+        by_chain.entry(&segment.chain).or_default().push(segment);
+    }
+    by_chain.into_iter().map(|(name, segments)| (name, ChainIndex::new(segments))).collect()
 }
 
 /// The segments of one chain, indexed so that the reach of many backups is cheap to find.
@@ -307,9 +326,13 @@ fn furthest_reach<'r, 'a>(current: &[&'r BackupReach<'a>]) -> Option<&'r BackupR
     current.iter().copied().filter(is_comparable).max_by_key(|reach| reach.end.seqno)
 }
 
-fn find_window(reaches: &[BackupReach], chains: &BTreeMap<&str, ChainIndex>) -> Option<RecoveryWindow> {
-    let current = current_reaches(reaches);
-    let best = furthest_reach(&current)?;
+/// Returns the most recent window of the backups in `current`, which are a subset of `reaches`.
+fn find_window(
+    current: &[&BackupReach],
+    reaches: &[BackupReach],
+    chains: &BTreeMap<&str, ChainIndex>,
+) -> Option<RecoveryWindow> {
+    let best = furthest_reach(current)?;
     let has_binlogs = chain_of(best.backup).is_some() && !chains.is_empty();
     let mut oldest = best;
     for reach in current.iter().rev() {

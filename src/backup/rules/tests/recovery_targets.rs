@@ -29,6 +29,8 @@ fn archived(after: u64, log: impl IntoIterator<Item = BinlogTransaction>) -> Vec
         gtid: transaction.gtid,
         time: transaction.time,
         statement: transaction.summary,
+        is_truncated: transaction.is_truncated,
+        default_database: transaction.default_database,
         changes: Vec::new(),
     };
     log.into_iter().map(archive).collect()
@@ -144,6 +146,13 @@ fn id_selects_its_chain_and_is_refused_if_several_chains_have_it() {
 fn time_selects_the_newest_earlier_backup_that_is_not_corrupt() {
     let backups = stored_backups("1 3 5! 9");
     assert_eq!(RecoveryRequest::from(Time(time(7))).select_backup(&backups, &[]), Ok(backups.get(1)));
+}
+
+#[test]
+fn time_before_all_backups_selects_the_oldest_with_a_binlog_position() {
+    let mut backups = stored_backups("2 3 5");
+    backups[0].manifest.chain_position = None;
+    assert_eq!(RecoveryRequest::from(Time(time(1))).select_backup(&backups, &[]), Ok(backups.get(1)));
 }
 
 #[test]

@@ -327,3 +327,25 @@ fn cluster_suggests_the_backup_that_reaches_furthest() {
         assert_eq!(candidate, Some((reporter, "6")), "{case}");
     });
 }
+
+#[test]
+fn window_of_a_backup_contains_that_backup() {
+    // Each row has the backups, the segments, the chosen backup, and its window's start, end and verified end.
+    let rows = [
+        ("1 3 7*", "1-4 6-9", "1", Some((1, 4, None))),
+        ("1 3 7*", "1-4 6-9", "3", Some((1, 4, None))),
+        ("1 3 7*", "1-4 6-9", "7", Some((7, 9, Some(7)))),
+        ("1 3", "1-2 2-9", "1", Some((1, 9, None))),
+        ("1 e6h", "1-4 b6-9", "1", Some((1, 4, None))),
+        ("n1 n3 n6h", "", "1", Some((1, 3, None))),
+        ("1! 3", "1-9", "1", None),
+    ];
+    check_all_rows(rows, |(stored, archived, name, expected)| {
+        let (stored, archived) = (backups(stored), segments(archived));
+        let window = BackupCoverage::new(&stored, &archived).window_of(name, &archived);
+        assert_eq!(
+            window.map(|window| (window.from, window.to, window.verified_to)),
+            expected.map(|(from, to, verified_to)| (time(from), time(to), verified_to.map(time)))
+        );
+    });
+}

@@ -18,7 +18,7 @@ pub struct ArchivedTransaction {
     pub gtid: Gtid,
     /// Start time of the last statement, with one-second resolution.
     pub time: Timestamp,
-    /// The start of a DDL statement; empty for row changes.
+    /// The start of a DDL statement; empty if there is none.
     pub statement: String,
     /// Whether the DDL statement continues after `statement`.
     pub is_truncated: bool,
@@ -33,11 +33,13 @@ impl ArchivedTransaction {
         (self.id.index == 0).then_some(BinlogCommitId { seqno: self.id.seqno, time: self.time })
     }
 
-    /// Returns the start of the DDL statement with its default database, or else the row changes.
+    /// Returns the DDL statement and the row changes. `CREATE TABLE ... AS SELECT` can have both.
     pub fn summary(&self) -> String {
-        if !self.changes.is_empty() {
-            return self.changes.iter().map(TableChange::to_string).collect::<Vec<_>>().join(", ");
-        }
+        let statement = (!self.statement.is_empty()).then(|| self.statement_with_default_database());
+        statement.into_iter().chain(self.changes.iter().map(TableChange::to_string)).collect::<Vec<_>>().join(", ")
+    }
+
+    fn statement_with_default_database(&self) -> String {
         // For a statement on a database, the binlog records that database instead of the default one.
         let object = self.statement.split_whitespace().nth(1).unwrap_or_default().to_uppercase();
         if self.default_database.is_empty() || ["DATABASE", "SCHEMA"].contains(&object.as_str()) {
@@ -126,9 +128,8 @@ mod tests {
     use super::*;
     use crate::row_changes::ChangeKind;
 
-    #[test]
-    fn table_filter_matches_row_changes_and_ddl() {
-        let ddl = |statement: &str| ArchivedTransaction {
+    fn ddl(statement: &str) -> ArchivedTransaction {
+        ArchivedTransaction {
             id: TransactionId { seqno: 1, index: 1 },
             gtid: Gtid { domain_id: 0, server_id: 1, sequence: 1 },
             time: Timestamp(0),
@@ -136,7 +137,20 @@ mod tests {
             is_truncated: statement.ends_with("..."),
             default_database: "shop".into(),
             changes: Vec::new(),
-        };
+        }
+    }
+
+    #[test]
+    fn summary_has_the_statement_and_the_row_changes() {
+        let insert =
+            TableChange { kind: ChangeKind::Insert, database: "shop".into(), table: "t".into(), rows: Some(3) };
+        let transaction = ArchivedTransaction { changes: vec![insert], ..ddl("CREATE TABLE t...") };
+        assert_eq!(transaction.summary(), "CREATE TABLE t (default database shop), INSERT shop.t (3 rows)");
+        assert_eq!(ArchivedTransaction { statement: String::new(), ..transaction }.summary(), "INSERT shop.t (3 rows)");
+    }
+
+    #[test]
+    fn table_filter_matches_row_changes_and_ddl() {
         let in_scratch = |statement| ArchivedTransaction { default_database: "scratch".into(), ..ddl(statement) };
         let delete = |database: &str, table: &str| ArchivedTransaction {
             changes: vec![TableChange {

@@ -140,7 +140,7 @@ pub struct BinlogTransaction {
     pub time: Timestamp,
     /// The Galera seqno; `None` if the transaction has no XID event or no row events, as with DDL.
     pub seqno: Option<u64>,
-    /// The start of a DDL statement; empty for row changes. Never includes values, which could be passwords.
+    /// The start of a DDL statement; empty if there is none. Never includes values, which could be passwords.
     pub summary: String,
     /// Whether the DDL statement continues after `summary`.
     pub is_truncated: bool,
@@ -158,6 +158,13 @@ impl BinlogTransaction {
     /// Returns the ID of this commit; `None` if the binlog has no seqno for it.
     pub fn commit_id(&self) -> Option<BinlogCommitId> {
         self.seqno.map(|seqno| BinlogCommitId { seqno, time: self.time })
+    }
+
+    /// Records the redacted statement and the default database from the body of a query event.
+    fn set_statement(&mut self, body: &[u8]) {
+        let (database, text) = parse_query(body).unwrap_or_default();
+        self.default_database = String::from_utf8_lossy(database).replace(char::is_control, " ");
+        (self.summary, self.is_truncated) = redacted_prefix(text);
     }
 }
 
@@ -257,14 +264,20 @@ impl TransactionAssembler {
                 true
             }
             QUERY_EVENT if self.standalone => {
-                let (database, text) = parse_query(body).unwrap_or_default();
                 open.time = header.time;
-                open.default_database = String::from_utf8_lossy(database).replace(char::is_control, " ");
-                (open.summary, open.is_truncated) = redacted_prefix(text);
+                open.set_statement(body);
                 true
             }
-            // Transactions that change no InnoDB table, such as sequence updates, end with a query instead of an XID.
-            QUERY_EVENT => matches!(parse_query(body), Some((_, b"COMMIT" | b"ROLLBACK"))),
+            QUERY_EVENT => {
+                let (_, text) = parse_query(body).unwrap_or_default();
+                // `CREATE TABLE ... AS SELECT` is logged as a transaction with a statement that the server generates.
+                // If `CREATE OR REPLACE` fails after it has dropped the table, that statement is a `DROP`.
+                if text.starts_with(b"CREATE ") || text.starts_with(b"DROP ") {
+                    open.set_statement(body);
+                }
+                // Transactions that change no InnoDB table, such as sequence updates, end with a query, not an XID.
+                matches!(text, b"COMMIT" | b"ROLLBACK")
+            }
             QUERY_COMPRESSED_EVENT if self.standalone => {
                 open.time = header.time;
                 true
@@ -388,7 +401,12 @@ mod tests {
             (vec![gtid_event(0, 12), rows(), query_event("ROLLBACK TO `s`"), rows(), xid()], "0-1-7 at 3 Some(9) "),
             (vec![gtid_event(0, 41), query_event("SET PASSWORD\n= 'secret'")], "0-1-7 at 1 None SET PASSWORD ="),
             (vec![gtid_event(0, 8), rows(), query_event("COMMIT")], "0-1-7 at 1 None "),
-            (vec![gtid_event(0, 40), query_event("CREATE TABLE t"), xid()], "0-1-7 at 0 None "),
+            (vec![gtid_event(0, 40), query_event("CREATE TABLE t (a INT)"), xid()], "0-1-7 at 0 None CREATE TABLE t"),
+            (
+                vec![gtid_event(0, 40), query_event("CREATE TABLE t"), rows(), xid()],
+                "0-1-7 at 2 Some(9) CREATE TABLE t",
+            ),
+            (vec![gtid_event(0, 12), query_event("SAVEPOINT `s`"), rows(), xid()], "0-1-7 at 2 Some(9) "),
             (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 12), rows(), xid()], ""),
             (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("ALTER TABLE t")], "local DDL"),
             (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("flush tables")], ""),

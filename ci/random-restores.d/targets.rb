@@ -26,7 +26,7 @@ module RandomRestores
 
     # Returns `count` different targets. If there are enough, they include both ends of the window.
     def pick(count)
-      targets = count > KINDS.size ? [Target.new(['--to-end'], @ledger.last.state), at_time(@from), at_time(@to - 1)].compact : []
+      targets = count > KINDS.size ? [Target.new(['--to-end'], @ledger.last.state), at_time(@from), at_time(@to)].compact : []
       KINDS.cycle.first(MAX_ATTEMPTS).each do |kind|
         return targets if targets.size == count
         target = send(kind)
@@ -61,8 +61,7 @@ module RandomRestores
     def to_transaction(entry) = entry && Target.new([*optional_name(backups_before(entry)), '--to-transaction', entry.id_text], entry.state)
     def before_transaction(entry) = entry && Target.new([*optional_name(backups_before(entry)), '--before-transaction', entry.id_text], state_before(entry))
 
-    # The last second of the window is refused as a target, because it may have transactions that are not archived yet.
-    def to_time = at_time(@from + @random.rand((@to - @from).to_i))
+    def to_time = at_time(@from + @random.rand(0..(@to - @from).to_i))
 
     # A time target includes its whole second. Returns nil if a transaction was running when that second ended.
     def at_time(time)

@@ -55,6 +55,7 @@ RSpec.describe 'recovery targets', type: :cluster do
     boundary = /Last applied transaction #{last} at .* INSERT #{database}.t \(1 row\) First left out transaction #{mistake} at .* DROP TABLE/
     expect(error_text(before)).to match(boundary)
     expect(error_text(expect_success(run('unpack', name, '--to-transaction', last)))).to match(boundary)
+    lab.exec(0, 'rm', '-rf', '/var/vcap/store/mariadb/data.unpacked')
     expect(run('restore', name, '--to-transaction', last).text).to match(boundary)
     expect(status_and_error(run('restore', name, '--to-transaction', "#{last}.9"))).to match([1, /no transaction #{last}.9/])
   end
@@ -95,6 +96,39 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(backup(0, 'transactions', '--since', since.to_s).text).to include('Transactions after').and(satisfy { |list| !list.include?('not shown') })
   end
 
+  it 'lists CREATE TABLE ... AS SELECT with and without rows' do
+    insert(1..3)
+    rows(0, "USE #{database}; CREATE TABLE copy (id INT PRIMARY KEY) AS SELECT id FROM t")
+    rows(0, "USE #{database}; CREATE OR REPLACE TABLE copy (id INT PRIMARY KEY) AS SELECT id FROM t WHERE id < 0")
+    archived(name)
+    summaries = transactions(name, '--table', "#{database}.copy").map { |entry| entry['summary'] }
+    expect(summaries).to match([/^CREATE TABLE `copy`.*, INSERT #{database}.copy \(3 rows\)$/, /^CREATE OR REPLACE TABLE `copy`/])
+  end
+
+  it 'refuses to stop at the end of an older binlog chain unless the backup is named' do
+    # After a restore in another example, older chains have the same seqnos. Get past them, so that the ID is unambiguous.
+    insert(1..100)
+    rows(0, "DELETE FROM #{database}.t")
+    skip = ['--to-end', '--skip-transaction', id_of('DELETE', archived(name))]
+    rows(0, "SET wsrep_osu_method = RSU; ALTER TABLE #{database}.t COMMENT 'starts a new chain'")
+    newer = new_backup
+    insert(101..103)
+    archived(newer)
+
+    expect(status_and_error(run('dump', *skip, '--database', database))).to match([1, /do not reach the end of the recovery window.*`#{name} --to-end`/])
+    named = dump(name, *skip)
+    expect(ids_in(named)).to eq([*1..100])
+    expect([named, run('unpack', name, *skip)].map { |result| error_text(result) }).to all(match(/NOTE backup \S+ reaches further/))
+
+    window = plan_for('--to-end').fetch('recovery_window')
+    expect_success(run('restore', '--to-time', window.fetch('from')))
+    at_end = dump('--to-time', window.fetch('to'))
+    expect(ids_in(at_end)).to eq([101, 102, 103])
+    expect(error_text(at_end)).to include('Later commits in that second, if any, were not archived')
+  ensure
+    lab.exec(0, 'rm', '-rf', '/var/vcap/store/mariadb/data.unpacked')
+  end
+
   it 'names the backup in the advice for an unreachable target, and the backup that reaches further' do
     insert(1..3)
     archived(name)
@@ -132,7 +166,7 @@ RSpec.describe 'recovery targets', type: :cluster do
     insert(41..42)
     listed = archived(name)
     mistake, last = id_of('TRUNCATE', listed), listed.last.fetch('id')
-    new_backup
+    archived(new_backup)
     expect(status_and_error(run('restore', name, '--before-transaction', mistake, '--skip-transaction', mistake))).to match([1, /cannot skip/])
 
     # The newest backup contains the mistake, so the plan must use the previous one.

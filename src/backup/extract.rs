@@ -9,6 +9,7 @@ use protocol::terminal_text::wrap_indented;
 
 use crate::binlog_replay::replay_binlogs;
 use crate::context_and_task_lock::BackupContext;
+use crate::output::restore_preview::render_further_window_note;
 use crate::output::{print_wrapped, render_target_transactions};
 use crate::restore_point::{RestorePoint, recovery_request};
 use crate::unpack_and_prepare::{PreparedDatadir, prepare_datadir};
@@ -28,6 +29,9 @@ pub(crate) fn print_extract_source(point: &RestorePoint, args: &RestorePointArgs
     let backup = &point.stored.manifest;
     eprintln!("{}", wrap_indented("", &format!("Reading backup {}. The cluster is not changed.", backup.name)));
     eprintln!("{}", render_target_transactions(backup, recovery_request(args).target, &point.replay));
+    if let Some(window) = &point.further_window {
+        eprintln!("{}", render_further_window_note(window));
+    }
 }
 
 /// Unpacks a backup into a new data directory next to the member's, for use by a replica or another server.

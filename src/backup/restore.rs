@@ -34,9 +34,8 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
     let (inventory, segments) = context.repository.inventory_with_segments()?;
     let manifest = &point.stored.manifest;
     let window = BackupCoverage::new(&inventory.backups, &segments).window_of(&manifest.name, &segments);
-    let (same_uuid, other_uuids): (Vec<_>, Vec<_>) = (inventory.backups.into_iter())
-        .partition(|stored| stored.manifest.position.state_uuid() == manifest.position.state_uuid());
-    let latest_window = BackupCoverage::new(&same_uuid, &segments).window;
+    let has_other_state_uuids =
+        inventory.backups.iter().any(|stored| stored.manifest.position.state_uuid() != manifest.position.state_uuid());
     let plan = RestorePreview {
         cluster,
         local_member: &context.member.instance,
@@ -44,8 +43,8 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
         target: recovery_request(&args.restore_point).target,
         replay: &point.replay,
         window: window.as_ref(),
-        latest_window: latest_window.as_ref(),
-        ignores_other_state_uuids: args.restore_point.backup.is_none() && !other_uuids.is_empty(),
+        further_window: point.further_window.as_ref(),
+        ignores_other_state_uuids: args.restore_point.backup.is_none() && has_other_state_uuids,
         peers: &peers,
     };
     if args.json {

@@ -10,12 +10,13 @@ use host::backup_args::RestorePointArgs;
 use host::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::recovery_window::RecoveryWindow;
 
 use crate::archived_transaction::{ArchivedTransaction, read_transactions};
 use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::recovery_target::{
     ArchiveEnd, IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable,
-    backups_beyond, earliest_recovery_time, segment_spans,
+    backups_beyond, earliest_recovery_time, segment_spans, window_beyond_binlogs, window_that_reaches_further,
 };
 use crate::rules::restored_gtids::RestoredGtids;
 use crate::segment_fetcher::{BinlogSpool, SegmentFetcher, SpooledBinlog};
@@ -60,6 +61,8 @@ pub(crate) struct RestorePoint {
     pub binlog: Option<SpooledBinlog>,
     pub replay: ReplayPlan,
     pub gtids: RestoredGtids,
+    /// A window with the same state UUID that ends after this point. Only [`Self::from_args`] sets it.
+    pub further_window: Option<RecoveryWindow>,
 }
 
 impl RestorePoint {
@@ -69,7 +72,8 @@ impl RestorePoint {
         args: &RestorePointArgs,
         spool_dir: Option<&Path>,
     ) -> Result<RestorePoint> {
-        let backups = repository.inventory()?.backups;
+        let (inventory, segments) = repository.inventory_with_segments()?;
+        let backups = inventory.backups;
         if let Some(time) = args.to_time
             && let Some(earliest) = earliest_recovery_time(&backups)
             && time < earliest
@@ -78,7 +82,22 @@ impl RestorePoint {
         }
         let request = recovery_request(args);
         let stored = select_backup(repository, args.backup.as_deref(), request.clone())?;
-        RestorePoint::resolve(repository, stored.clone(), request, spool_dir, |_| ()).map_err(|error| {
+        // A transaction to skip can select a backup whose binlogs end early.
+        if args.backup.is_none()
+            && request.target == RecoveryTarget::EndOfLogs
+            && request.replay_start(&stored.manifest).is_ok()
+            && let Some(window) = window_beyond_binlogs(&backups, &segments, &stored)
+        {
+            bail!(
+                "the binlogs of backup {name} do not reach the end of the recovery window. Backup {} reaches that end, \
+                 at {} UTC. To stop where the binlogs end and leave out all later commits, specify `{name} --to-end`",
+                window.backup,
+                window.to,
+                name = stored.manifest.name
+            );
+        }
+        let further_window = window_that_reaches_further(&backups, &segments, &stored, request.target);
+        let point = RestorePoint::resolve(repository, stored.clone(), request, spool_dir, |_| ()).map_err(|error| {
             let is_usable = |other: &&StoredBackup| {
                 !other.is_corrupt() && other.manifest.position.state_uuid() == stored.manifest.position.state_uuid()
             };
@@ -86,7 +105,8 @@ impl RestorePoint {
                 Some(later) => anyhow!("{error:#}. To restore a later point, use backup {}", later.manifest.name),
                 None => error,
             }
-        })
+        })?;
+        Ok(RestorePoint { further_window, ..point })
     }
 
     /// Reads the archived binlogs up to the recovery target and plans the replay. Calls `on_transaction` for each
@@ -107,7 +127,13 @@ impl RestorePoint {
             gtids.push(position.last_gtid);
         }
         let Some(point) = request.replay_start(&stored.manifest).map_err(to_error)? else {
-            return Ok(RestorePoint { stored, binlog: None, replay: ReplayPlan::default(), gtids });
+            return Ok(RestorePoint {
+                stored,
+                binlog: None,
+                replay: ReplayPlan::default(),
+                gtids,
+                further_window: None,
+            });
         };
         let archived = repository.list_segments(Some(&point.chain))?;
         for id in request.transaction_ids() {
@@ -157,7 +183,7 @@ impl RestorePoint {
             last_commit_in_chain(&point.chain, &[], &archived).is_some_and(|end| end.seqno > reached.seqno);
         let replay = planner.finish(&stored.manifest.name, has_later_segments).map_err(to_error)?;
         let binlog = spool.map(BinlogSpool::finish).transpose()?.flatten();
-        Ok(RestorePoint { stored, binlog, replay, gtids })
+        Ok(RestorePoint { stored, binlog, replay, gtids, further_window: None })
     }
 }
 

@@ -40,6 +40,9 @@ pub(crate) fn render_target_transactions(backup: &BackupManifest, target: Recove
     let first_left_out = match &replay.first_discarded {
         Some(first) => describe(first),
         None if target == RecoveryTarget::Backup => "the first transaction after the backup".into(),
+        None if matches!(target, RecoveryTarget::Time(_)) => "none. The data ends with the last archived transaction. \
+            Later commits in that second, if any, were not archived."
+            .into(),
         None => "none found in the binlog archive".into(),
     };
     let mut lines: Vec<String> = replay.skipped.iter().map(|skipped| line("Skipped", &describe(skipped))).collect();

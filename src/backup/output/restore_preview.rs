@@ -28,8 +28,8 @@ pub struct RestorePreview<'a> {
     pub replay: &'a ReplayPlan,
     /// The window that contains the backup.
     pub window: Option<&'a RecoveryWindow>,
-    /// The most recent window with the backup's state UUID.
-    pub latest_window: Option<&'a RecoveryWindow>,
+    /// A window with the backup's state UUID that ends later than this restore does.
+    pub further_window: Option<&'a RecoveryWindow>,
     /// Whether the backup was selected automatically although there are backups with other state UUIDs.
     pub ignores_other_state_uuids: bool,
     pub peers: &'a [PeerStatus],
@@ -63,11 +63,7 @@ impl Display for RestorePreview<'_> {
             lines.push(format_labeled_line("Window", &window.to_string()));
             lines.extend(window.breaks.iter().map(|reason| format_labeled_line("Broken", &reason.to_string())));
         }
-        if let Some(further) = self.window_that_reaches_further() {
-            let RecoveryWindow { backup: name, to, .. } = further;
-            let advice = format!("backup {name} reaches further, to {to} UTC: `{}`", furthest_restore_command(further));
-            lines.push(format_labeled_line("NOTE", &advice));
-        }
+        lines.extend(self.further_window.map(render_further_window_note));
         lines.push("\nWhat is discarded (each member quarantines its current data)".into());
         lines.extend(peers.iter().map(|peer| {
             format_labeled_line(
@@ -112,19 +108,6 @@ impl Display for RestorePreview<'_> {
 }
 
 impl RestorePreview<'_> {
-    /// Returns the latest window if it ends later than this restore does, unless the operator has chosen the earlier
-    /// point with a time or a transaction.
-    fn window_that_reaches_further(&self) -> Option<&RecoveryWindow> {
-        let manifest = &self.backup.manifest;
-        let backup_time = manifest.chain_position.as_ref().map_or(manifest.finished_at, |point| point.time);
-        let reached = self.replay.last_applied.as_ref().map_or(backup_time, |last| last.time.max(backup_time));
-        self.latest_window.filter(|window| match self.target {
-            RecoveryTarget::Backup => window.to > reached,
-            RecoveryTarget::EndOfLogs => window.to > reached && window.backup != manifest.name,
-            RecoveryTarget::Time(_) | RecoveryTarget::Transaction(_) | RecoveryTarget::BeforeTransaction(_) => false,
-        })
-    }
-
     /// Returns the plan for `--json`. `options` are extra arguments for the confirm command.
     pub fn to_json(&self, options: &[String]) -> Value {
         let manifest = &self.backup.manifest;
@@ -145,7 +128,7 @@ impl RestorePreview<'_> {
             "first_left_out": self.replay.first_discarded.as_ref().map(transaction_to_json),
             "skipped": self.replay.skipped.iter().map(transaction_to_json).collect::<Vec<_>>(),
             "recovery_window": self.window.map(recovery_window_to_json),
-            "backup_that_reaches_further": self.window_that_reaches_further().map(|window| &window.backup),
+            "backup_that_reaches_further": self.further_window.map(|window| &window.backup),
             "ignores_other_state_uuids": self.ignores_other_state_uuids,
             "members": self.peers.iter().map(member_to_json).collect::<Vec<_>>(),
             "disk_bytes_needed": disk_bytes_for_restore(manifest.data_bytes),
@@ -180,10 +163,14 @@ impl RestorePreview<'_> {
     }
 }
 
-/// Returns the command that plans a restore to the end of `window`.
-fn furthest_restore_command(window: &RecoveryWindow) -> String {
+/// Renders the note that the backup of `window` reaches a later point, with the arguments that select that point.
+pub(crate) fn render_further_window_note(window: &RecoveryWindow) -> String {
+    let RecoveryWindow { backup, to, .. } = window;
     let target = if window.has_binlogs { " --to-end" } else { "" };
-    format!("{BACKUP_COMMAND} restore {}{target}", window.backup)
+    format_labeled_line(
+        "NOTE",
+        &format!("backup {backup} reaches further, to {to} UTC. To use it, specify `{backup}{target}`"),
+    )
 }
 
 /// Returns the text recorded as the proof of the epoch that a restore starts.

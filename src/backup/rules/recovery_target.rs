@@ -9,7 +9,7 @@ use galera::binlog::{BinlogCommitId, TransactionId};
 use galera::timestamp::Timestamp;
 use protocol::backup::binlog_chain::{BackupChainPosition, BinlogSegment};
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
-use protocol::backup::recovery_window::BackupCoverage;
+use protocol::backup::recovery_window::{BackupCoverage, RecoveryWindow};
 
 use crate::archived_transaction::ArchivedTransaction;
 
@@ -220,6 +220,41 @@ pub fn backups_beyond<'a>(
     })
 }
 
+/// Returns the recovery window of `backups` if the archived binlogs of `stored` do not lead to its end.
+pub fn window_beyond_binlogs(
+    backups: &[StoredBackup],
+    segments: &[BinlogSegment],
+    stored: &StoredBackup,
+) -> Option<RecoveryWindow> {
+    let coverage = BackupCoverage::new(backups, segments);
+    let furthest = coverage.reach_of(&coverage.window.as_ref()?.backup)?;
+    // `archived_end` ignores failed verifications, because the operator may skip the transaction that failed.
+    let is_reached = chain_of(stored) == chain_of(furthest.backup)
+        && coverage.reach_of(&stored.manifest.name)?.archived_end.seqno >= furthest.end.seqno;
+    coverage.window.filter(|_| !is_reached)
+}
+
+/// Returns the latest window with the state UUID of `stored` if it ends later than a restore to `target` does, unless
+/// the operator has chosen the earlier point with a time or a transaction.
+pub fn window_that_reaches_further(
+    backups: &[StoredBackup],
+    segments: &[BinlogSegment],
+    stored: &StoredBackup,
+    target: RecoveryTarget,
+) -> Option<RecoveryWindow> {
+    let manifest = &stored.manifest;
+    let mut same_uuid = backups.to_vec();
+    same_uuid.retain(|other| other.manifest.position.state_uuid() == manifest.position.state_uuid());
+    let backup_time = manifest.chain_position.as_ref().map_or(manifest.finished_at, |point| point.time);
+    match target {
+        RecoveryTarget::Backup => {
+            BackupCoverage::new(&same_uuid, segments).window.filter(|window| window.to > backup_time)
+        }
+        RecoveryTarget::EndOfLogs => window_beyond_binlogs(&same_uuid, segments, stored),
+        RecoveryTarget::Time(_) | RecoveryTarget::Transaction(_) | RecoveryTarget::BeforeTransaction(_) => None,
+    }
+}
+
 /// Returns the ID of the last transaction in the backup at `point`.
 pub fn last_id_in_backup(point: &BackupChainPosition) -> TransactionId {
     let index = u32::try_from(point.transactions_after_commit).unwrap_or(u32::MAX);
@@ -391,11 +426,15 @@ impl<'a> ReplayPlanner<'a> {
     /// Returns the plan once the binlogs of the backup called `backup` have been read. Fails if the recovery target was
     /// not reached, or if a transaction to skip was not found.
     ///
-    /// A time beyond the last archived transaction is refused, because commits before that time may not have been
-    /// archived. [`RecoveryTarget::EndOfLogs`] is refused if `has_later_segments`, which means that the archive has a
-    /// gap.
+    /// A time after the second of the last archived transaction is refused, because commits before that time may not
+    /// have been archived. That second itself and [`RecoveryTarget::EndOfLogs`] are refused if `has_later_segments`,
+    /// which means that the archive has a gap.
     pub fn finish(self, backup: &str, has_later_segments: bool) -> Result<ReplayPlan, TargetUnreachable> {
-        let is_at_end = self.request.target == RecoveryTarget::EndOfLogs && !has_later_segments;
+        let may_stop_at_end = match self.request.target {
+            RecoveryTarget::Time(time) => time.0 / 1000 <= self.reached.1.max(self.start.time).0 / 1000,
+            target => target == RecoveryTarget::EndOfLogs,
+        };
+        let is_at_end = may_stop_at_end && !has_later_segments;
         if !self.is_target_reached() && !is_at_end {
             let (id, time) = self.reached;
             let end = ArchiveEnd { backup: backup.to_owned(), id, time };

@@ -11,6 +11,7 @@ use crate::rules::recovery_target::TargetUnreachable::{
 };
 use crate::rules::recovery_target::{
     ArchiveEnd, IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlanner, TargetUnreachable, segment_spans,
+    window_beyond_binlogs,
 };
 
 fn id(text: &str) -> TransactionId {
@@ -79,7 +80,11 @@ fn replay_stops_exactly_at_the_target_or_is_refused() {
         (Time(time(5)), log(), false, in_backup()),
         (Time(time(6)), log(), false, Ok("| 5.2")),
         (Time(time(8)), log(), false, Ok("5.2 8 | 9")),
-        (Time(time(9)), log(), false, Err(BeyondArchive(end()))),
+        (Time(time(9)), log(), false, Ok("5.2 8 9")),
+        (Time(Timestamp(9999)), log(), false, Ok("5.2 8 9")),
+        (Time(time(9)), log(), true, Err(ArchiveGap(end()))),
+        (Time(time(10)), log(), false, Err(BeyondArchive(end()))),
+        (Time(time(6)), vec![], false, Ok("")),
         (Time(time(9)), vec![commit(5), ddl(6), late(commit(7)), commit(8)], false, Ok("| 7")),
         (EndOfLogs, vec![late(commit(5))], false, Err(DivergedChain)),
         (EndOfLogs, vec![commit(5), commit(6)], false, Err(DivergedChain)),
@@ -139,6 +144,23 @@ fn id_selects_its_chain_and_is_refused_if_several_chains_have_it() {
         let selected =
             selected.map(|stored| stored.unwrap().manifest.name.clone()).map_err(|error| error.backups.join(" "));
         assert_eq!(selected, expected.map(String::from).map_err(String::from), "{target:?} {skip}");
+    });
+}
+
+#[test]
+fn window_is_reported_if_the_binlogs_of_a_backup_end_before_it() {
+    let in_second_chain = |range| BinlogSegment { chain: "second".into(), ..segment(range) };
+    let rows = [
+        ("chain", vec![segment((10, 25))], None, "one chain"),
+        ("chain", vec![segment((10, 15))], Some(time(20)), "the newer backup is ahead of the archive"),
+        ("chain", vec![segment((10, 15)), segment((20, 25))], Some(time(25)), "a segment is missing"),
+        ("second", vec![segment((10, 20)), in_second_chain((20, 25))], Some(time(25)), "an RSU has started a chain"),
+    ];
+    check_all_rows(rows, |(chain, segments, expected, case)| {
+        let mut backups = stored_backups("10 20");
+        backups[1].manifest.chain_position.as_mut().unwrap().chain = chain.into();
+        let end_beyond = |stored| window_beyond_binlogs(&backups, &segments, stored).map(|window| window.to);
+        assert_eq!([&backups[0], &backups[1]].map(end_beyond), [expected, None], "{case}");
     });
 }
 

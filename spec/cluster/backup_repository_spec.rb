@@ -115,7 +115,7 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     take_backup(0)
     expect(backup_names).to include(name)
     expect(JSON.parse(backup(0, 'list', '--json').out)['backups'].size).to eq(2)
-    expect(wait_warning('BackupFailing')).to match(/3 files, such as .* are ignored, because they are forged/)
+    expect(wait_warning('BackupAuthenticationFailing')).to match(/3 files, such as .* are ignored, because they are forged/)
   end
 
   it 'reads old backups after a key rotation or the loss of the key, and keeps them' do

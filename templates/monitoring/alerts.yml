@@ -327,7 +327,7 @@ groups:
   - alert: GaleraClusterAtRisk
     expr: |
       group by (deployment, cluster, code) (
-        last_over_time(mariadb_galera_warning{code=~"BackupCleanupFailing|BackupHasBrokenTables|BackupsOnLocalDisk|ClockSkew|CommitsNotSynced|EvenSizedCluster|IstWindowShort|MaintenanceExpired|MembersInOneAz|OutOfMemory|PcIgnoreQuorumSet|PcIgnoreSbSet|PeerLinksDown|QuorumInOneAz|SchemaMismatch|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
+        last_over_time(mariadb_galera_warning{code=~"BackupAuthenticationFailing|BackupCleanupFailing|BackupHasBrokenTables|BackupsOnLocalDisk|ClockSkew|CommitsNotSynced|EvenSizedCluster|IstWindowShort|MaintenanceExpired|MembersInOneAz|OutOfMemory|PcIgnoreQuorumSet|PcIgnoreSbSet|PeerLinksDown|QuorumInOneAz|SchemaMismatch|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
       )
     for: 60m
     labels: {severity: warning}

@@ -188,9 +188,11 @@ fn write_backup_metrics(writer: &mut MetricsWriter, status: &ClusterBackupStatus
     let newest_age_secs = status.newest_matching(|_| true).map(|(_, backup)| backup.age_secs);
     writer.write_if_known(catalog::BACKUP_AGE_SECONDS, newest_age_secs);
     writer.write(catalog::BACKUP_VERIFIED, status.has_recent_verified_backup());
-    // A failed cleanup leaves the backups usable, and must not suppress the alerts that defer to this metric.
+    // A failed cleanup or an ignored file does not stop backups, so it must not suppress the alerts that defer to this
+    // metric.
     let mut failures = status.members.iter().flat_map(|(_, member)| &member.failures);
-    writer.write(catalog::BACKUP_FAILING, failures.any(|failure| failure.task != BackupTask::Prune));
+    let is_failing = failures.any(|failure| !matches!(failure.task, BackupTask::Authenticate | BackupTask::Prune));
+    writer.write(catalog::BACKUP_FAILING, is_failing);
     writer.write_if_known(catalog::BACKUP_BINLOG_ARCHIVE_AGE_SECONDS, status.archive_age_secs());
     if status.primary_position.is_some() {
         writer.write(catalog::BACKUP_BINLOG_ARCHIVE_BEHIND, status.archive_age_secs_if_overdue().is_some());
@@ -246,10 +248,27 @@ fn write_process_metrics(writer: &mut MetricsWriter) {
 
 #[cfg(test)]
 mod tests {
+    use protocol::backup::member_status::{BackupTaskFailure, MemberBackupStatus};
     use protocol::fixtures::down_member;
     use protocol::types::arbitrator::ArbitratorPollResult;
 
     use super::*;
+
+    #[test]
+    fn cleanup_and_authentication_failures_do_not_count_as_failing_backups() {
+        use BackupTask::*;
+        for (task, expected) in [(Take, 1), (Verify, 1), (List, 1), (Prune, 0), (Authenticate, 0)] {
+            let failure = BackupTaskFailure { task, failed_at: Timestamp(0), reason: "x".into(), last_success: None };
+            let mut observation = down_member(0, 7);
+            observation.host.backup_status =
+                Some(Box::new(MemberBackupStatus { failures: vec![failure], ..MemberBackupStatus::default() }));
+            let mut writer = MetricsWriter::new(IdentityLabels { deployment: "d", cluster: "c", member: "m" });
+            let status = ClusterBackupStatus::from_observations([&observation].into_iter()).unwrap();
+            write_backup_metrics(&mut writer, &status);
+            let line = format!(r#"backup_failing{{deployment="d",cluster="c",member="m"}} {expected}"#);
+            assert!(writer.into_text().contains(&line), "{task}");
+        }
+    }
 
     // Covers: S21, K14
     #[test]

@@ -14,8 +14,7 @@ pub(super) fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning>
     let Some(status) = ClusterBackupStatus::from_observations(snapshot.observations.iter().copied()) else {
         return stopped.into_iter().collect();
     };
-    let failures = first_failure_of_each_member(&status, |task| task != BackupTask::Prune);
-    let cleanup_failures = first_failure_of_each_member(&status, |task| task == BackupTask::Prune);
+    let failures = failures_of(&status, |task| !matches!(task, BackupTask::Authenticate | BackupTask::Prune));
     let broken_window = status.recovery_window().filter(|window| !window.breaks.is_empty());
     let is_local = status.members.iter().any(|(_, member)| member.is_local_repository);
     let warnings = [
@@ -23,24 +22,27 @@ pub(super) fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning>
         stopped,
         broken_window.cloned().map(ClusterWarning::RecoveryWindowBroken),
         check_verified_backup(snapshot, &status),
-        (!failures.is_empty()).then_some(ClusterWarning::BackupFailing(failures)),
+        failures.map(ClusterWarning::BackupFailing),
+        failures_of(&status, |task| task == BackupTask::Authenticate).map(ClusterWarning::BackupAuthenticationFailing),
         check_archiving(&status),
         check_broken_tables(&status),
-        (!cleanup_failures.is_empty()).then_some(ClusterWarning::BackupCleanupFailing(cleanup_failures)),
+        failures_of(&status, |task| task == BackupTask::Prune).map(ClusterWarning::BackupCleanupFailing),
         is_local.then_some(ClusterWarning::BackupsOnLocalDisk),
     ];
     warnings.into_iter().flatten().collect()
 }
 
-fn first_failure_of_each_member(
+/// Returns every failure of the included tasks, each with its member's name; `None` if there are none.
+fn failures_of(
     status: &ClusterBackupStatus,
     includes: impl Fn(BackupTask) -> bool,
-) -> Vec<(String, BackupTaskFailure)> {
-    let failures = status.members.iter().filter_map(|(name, member)| {
-        let failure = member.failures.iter().find(|failure| includes(failure.task))?;
-        Some(((*name).to_owned(), failure.clone()))
-    });
-    failures.collect()
+) -> Option<Vec<(String, BackupTaskFailure)>> {
+    let mut failures = Vec::new();
+    for (name, member) in &status.members {
+        let included = member.failures.iter().filter(|failure| includes(failure.task));
+        failures.extend(included.map(|failure| ((*name).to_owned(), failure.clone())));
+    }
+    (!failures.is_empty()).then_some(failures)
 }
 
 fn check_unknown_data(snapshot: &ClusterSnapshot, status: &ClusterBackupStatus) -> Option<ClusterWarning> {

@@ -215,6 +215,8 @@ pub enum WarningCode {
     NoVerifiedBackup,
     /// Taking or verifying a backup failed, or the backup repository is unreadable.
     BackupFailing,
+    /// Files in the backup repository have no valid signature, so they are ignored.
+    BackupAuthenticationFailing,
     /// Binlog archiving is overdue, so a point-in-time restore would miss recent commits.
     BinlogArchivingBehind,
     /// The `backup` job is deployed on a member but is not running.

@@ -110,6 +110,7 @@ pub enum ClusterWarning {
     /// member that can run the errands.
     NoVerifiedBackup(Option<u64>, String),
     BackupFailing(Vec<(String, BackupTaskFailure)>),
+    BackupAuthenticationFailing(Vec<(String, BackupTaskFailure)>),
     /// Seconds since binlogs were last archived, and each member's archiver state.
     BinlogArchivingBehind(u64, Vec<(String, BinlogArchiveState)>),
     BackupJobStopped(Vec<String>),
@@ -209,6 +210,7 @@ impl ClusterWarning {
             ClusterWarning::PcIgnoreQuorumSet(_) => WarningCode::PcIgnoreQuorumSet,
             ClusterWarning::NoVerifiedBackup(..) => WarningCode::NoVerifiedBackup,
             ClusterWarning::BackupFailing(..) => WarningCode::BackupFailing,
+            ClusterWarning::BackupAuthenticationFailing(..) => WarningCode::BackupAuthenticationFailing,
             ClusterWarning::BinlogArchivingBehind(..) => WarningCode::BinlogArchivingBehind,
             ClusterWarning::BackupJobStopped(_) => WarningCode::BackupJobStopped,
             ClusterWarning::RecoveryWindowBroken(_) => WarningCode::RecoveryWindowBroken,
@@ -433,9 +435,9 @@ impl fmt::Display for ClusterWarning {
                 let [backup, verify] = ["backup", "verify"].map(|errand| errand_command(errand, member));
                 write!(f, ". If no schedule is configured, run `{backup}`, then `{verify}`")
             }
-            ClusterWarning::BackupFailing(items) | ClusterWarning::BackupCleanupFailing(items) => {
-                f.write_str(&format_grouped_by_message(items))
-            }
+            ClusterWarning::BackupFailing(items)
+            | ClusterWarning::BackupAuthenticationFailing(items)
+            | ClusterWarning::BackupCleanupFailing(items) => f.write_str(&format_grouped_by_message(items)),
             ClusterWarning::BinlogArchivingBehind(seconds, items) => {
                 write!(
                     f,

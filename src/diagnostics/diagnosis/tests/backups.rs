@@ -128,6 +128,24 @@ fn backup_problems_raise_their_warning_and_unknown_backups_are_not_denied() {
 }
 
 #[test]
+fn no_backup_failure_hides_another() {
+    use BackupTask::*;
+    let peers = all_members_report(|s| s.failures = [List, Authenticate, Take, Verify, Prune].map(failure).to_vec());
+    let warnings = diagnose(&cluster_of_size(3), &peers).warnings;
+    let rows = [
+        (List, "BackupFailing"),
+        (Take, "BackupFailing"),
+        (Verify, "BackupFailing"),
+        (Authenticate, "BackupAuthenticationFailing"),
+        (Prune, "BackupCleanupFailing"),
+    ];
+    check_all_rows(rows, |(task, code)| {
+        let reporting = warnings.iter().filter(|warning| warning.to_string().contains(&failure(task).to_string()));
+        assert_eq!(reporting.map(|warning| warning.code().to_string()).collect::<Vec<_>>(), [code], "{task}");
+    });
+}
+
+#[test]
 fn restore_advice_names_the_backup_that_reaches_furthest_even_if_it_is_not_verified() {
     let peers = all_members_report(|status| {
         let newer = BackupSummary { name: "newer".into(), age_secs: 9, verified: false, ..status.backups[0].clone() };

@@ -36,11 +36,15 @@ fn is_usable_source(observation: &Observation) -> bool {
 }
 
 /// Selects the member to run `task`. In order of priority, it prefers a member that runs the `backup` job, is already
-/// running the task, is not backing off after a failure, is not an SST donor, and is not the writer. Ties go to the
-/// last member in the configuration, because load balancers prefer the first healthy one.
+/// running the task, is not busy with another task, is not backing off after a failure, is not an SST donor, and is not
+/// the writer. Ties go to the last member in the configuration, because load balancers prefer the first healthy one.
 fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: BackupTask) -> Option<&'a str> {
-    let rank =
-        |status: &MemberBackupStatus| (status.running_task == Some(task), !status.tasks_in_backoff.contains(&task));
+    let rank = |status: &MemberBackupStatus| {
+        // A verification waits for a running backup, so that it tests the new one. A member with a local repository
+        // stays the backup source, because another member would find its own repository empty and take extra backups.
+        let is_busy = task == BackupTask::Take && status.running_task.is_some() && !status.is_local_repository;
+        (status.running_task == Some(task), !is_busy, !status.tasks_in_backoff.contains(&task))
+    };
     let is_donor = |observation: &Observation| observation.process.as_ref().is_some_and(|status| status.has_sst_script);
     let is_writer =
         |observation: &Observation| observation.host.backup_status.as_ref().is_some_and(|status| status.is_writer);

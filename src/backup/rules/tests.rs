@@ -359,6 +359,29 @@ fn backup_source_is_the_last_healthy_idle_member() {
 }
 
 #[test]
+fn busy_member_leaves_backups_to_an_idle_one_only_in_a_shared_repository() {
+    use BackupTask::{Restore, Take, Verify};
+    let rows = [
+        ([None, None, Some(Verify)], false, "mysql/1", "mysql/2"),
+        ([None, Some(Restore), Some(Verify)], false, "mysql/0", "mysql/2"),
+        ([None, Some(Take), None], false, "mysql/1", "mysql/2"),
+        ([None, None, Some(Take)], false, "mysql/2", "mysql/2"),
+        ([Some(Restore); 3], false, "mysql/2", "mysql/2"),
+        ([None, None, Some(Verify)], true, "mysql/2", "mysql/2"),
+    ];
+    check_all_rows(rows, |(tasks, is_local, source, verifier)| {
+        let peers = all_members(|n| {
+            with_backup_status(n, |status| {
+                status.running_task = tasks[n as usize];
+                status.is_local_repository = is_local;
+            })
+        });
+        assert_eq!(select_backup_source(&peers), Ok(source), "{tasks:?}");
+        assert_eq!(select_verifier(&peers, 100), Some(verifier), "{tasks:?}");
+    });
+}
+
+#[test]
 fn errand_succeeds_only_after_the_assigned_member_has_run_the_task() {
     use AssignedTaskProgress::{Failed, NotRunning, Running, Succeeded, Unknown};
     let failure = BackupTaskFailure { task: BackupTask::Take, failed_at: time(5), reason: "full".into() };

@@ -112,10 +112,12 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     FileUtils.cp(segment, segment.sub(/-\d{12}-/, '-999999999999-'))
     configure_backup
     expect_no_new_backup
-    take_backup(0)
+    expect(error_text(expect_success(backup(0, 'take')))).to include('backup 29990101T000000Z-mysql-0 fails authentication')
+    expect(wait_warning('BackupCleanupFailing')).to include('29990101T000000Z-mysql-0')
     expect(backup_names).to include(name)
     expect(JSON.parse(backup(0, 'list', '--json').out)['backups'].size).to eq(2)
     expect(wait_warning('BackupAuthenticationFailing')).to match(/3 files, such as .* are ignored, because they are forged/)
+    expect(error_text(expect_success(backup(0, 'remove', '29990101T000000Z-mysql-0')))).to include('backup 29990102T000000Z-mysql-0 fails')
   end
 
   it 'reads old backups after a key rotation or the loss of the key, and keeps them' do

@@ -104,7 +104,9 @@ pub fn remove_backup(context: &BackupContext, name: &str) -> Result<ProgramExit>
     let exists = context.repository.inventory_for_writing()?.has_manifest(name);
     ensure!(exists, "there is no backup {name} in {}", context.repository);
     context.repository.remove_backup(name)?;
-    context.repository.prune_binlogs()?;
     print_backup_removed(name);
+    if let Err(error) = context.repository.prune_binlogs() {
+        cli::print_error("warning", format!("{error:#}"));
+    }
     Ok(ProgramExit::Done)
 }

@@ -461,14 +461,23 @@ impl BackupRepository {
             .with_context(|| format!("could not remove {name} from {self}"))
     }
 
-    /// Deletes the binlog segments that no backup needs, including partly written ones. Deletes nothing while any
-    /// backup is unreadable or fails authentication, because its needs are unknown.
+    /// Deletes the binlog segments that no backup needs, including partly written ones. Fails without deleting anything
+    /// while any backup is unreadable or fails authentication, because its needs are unknown.
     pub(crate) fn prune_binlogs(&self) -> Result<()> {
         // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
         let (keys, inventory) = (self.list_keys("logs")?, self.inventory_for_writing()?);
-        if !inventory.unreadable.is_empty() || inventory.unauthenticated.iter().any(|key| key.ends_with(MANIFEST_FILE))
-        {
-            return Ok(());
+        // The command has a placeholder, because a forged name could contain shell code.
+        let remedy = format!("If you are sure that the backup is not needed, run `{BACKUP_COMMAND} remove BACKUP`");
+        let mut manifests = inventory.unauthenticated.iter().filter(|key| key.ends_with(MANIFEST_FILE));
+        if let Some(name) = manifests.find_map(|key| backup_name_of_key(key)) {
+            bail!(
+                "no binlogs are removed while backup {} fails authentication. To use that backup, add its key to \
+                 authentication.old_keys, unless the key was leaked. {remedy}",
+                name.escape_debug()
+            );
+        }
+        if let Some(name) = inventory.unreadable.first() {
+            bail!("no binlogs are removed while backup {name} is unreadable. {remedy}");
         }
         let backups = [inventory.backups, inventory.foreign].concat();
         let unneeded_keys = keys.iter().map(String::as_str).filter(|key| {

@@ -70,7 +70,8 @@ fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
     );
 
     let [_, needed] = [(3, 9), (9, 10)].map(|range| put_segment(&repository, range));
-    repository.prune_binlogs().unwrap();
+    let blocked = repository.prune_binlogs().unwrap_err().to_string();
+    assert!(blocked.contains("backup 3 is unreadable") && blocked.contains("backup remove"), "{blocked}");
     assert_eq!(repository.list_segments(None).unwrap().len(), 2, "unreadable backups may need any segment");
     unreadable.iter().for_each(|name| repository.remove_backup(name).unwrap());
     repository.prune_binlogs().unwrap();
@@ -91,7 +92,8 @@ fn files_of_an_unknown_key_are_reported_and_never_pruned() {
     assert_eq!(inventory.next_sequence_number(Timestamp(5_000)), 10);
     assert_eq!(inventory.next_sequence_number(Timestamp(50_000)), 50);
 
-    new.prune_binlogs().unwrap();
+    let blocked = new.prune_binlogs().unwrap_err().to_string();
+    assert!(blocked.contains("backup 3 fails authentication") && blocked.contains("old_keys"), "{blocked}");
     assert_eq!(new.list_segments(None).unwrap(), [expired], "backup 3 may need any segment");
     new.remove_backup("3").unwrap();
     new.prune_binlogs().unwrap();

@@ -14,11 +14,13 @@ use host::config::MemberConfig;
 use host::daemon::Daemon;
 use host::files::{remove_durably, write_atomically};
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
+use host::state_store::StateStore;
 use host::{clock, sql};
 use mysql::Conn;
 use protocol::backup::manifest_and_retention::StoredBackup;
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure, FinishedBackupTask};
 use protocol::exit_codes::ProgramExit;
+use protocol::types::epoch::EpochHistory;
 use protocol::types::observation::PeerStatus;
 
 use crate::config::BackupConfig;
@@ -74,6 +76,11 @@ impl BackupContext {
     /// Returns whether the local member is the last one in the cluster configuration.
     pub(crate) fn is_last_configured_member(&self) -> bool {
         self.member.cluster.members.last().is_some_and(|last| last.name == self.member.instance)
+    }
+
+    /// Returns the cluster's epochs as this member knows them.
+    pub(crate) fn epoch_history(&self) -> EpochHistory {
+        StateStore::in_dir(&self.member.paths.state_dir).load_member_state().epoch_history.clone()
     }
 
     /// Polls every member's agent, including the local one, so that all members decide on the same information.

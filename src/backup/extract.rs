@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use host::backup_args::RestorePointArgs;
 use host::files::{rename_durably, sync_filesystem};
+use protocol::backup::abandoned_branch::AbandonedBranch;
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::wrap_indented;
@@ -25,12 +26,15 @@ pub(crate) fn unpack_and_replay_to_restore_point(
 }
 
 /// Describes the restore point on standard error, so that the operator can check it before the slow steps.
-pub(crate) fn print_extract_source(point: &RestorePoint, args: &RestorePointArgs) {
+pub(crate) fn print_extract_source(context: &BackupContext, point: &RestorePoint, args: &RestorePointArgs) {
     let backup = &point.stored.manifest;
     eprintln!("{}", wrap_indented("", &format!("Reading backup {}. The cluster is not changed.", backup.name)));
     eprintln!("{}", render_target_transactions(backup, recovery_request(args).target, &point.replay));
     if let Some(window) = &point.further_window {
         eprintln!("{}", render_further_window_note(window));
+    }
+    if let Some(branch) = AbandonedBranch::find(&context.epoch_history(), backup, point.replay.last_commit()) {
+        eprintln!("{}", wrap_indented("", &format!("Warning: {branch}")));
     }
 }
 
@@ -40,7 +44,7 @@ pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Resu
     ensure!(!destination.exists(), "{} exists already", destination.display());
     let point = RestorePoint::from_args(&context.repository, args, Some(context.spool_dir()))?;
     context.run_exclusively(BackupTask::Restore, || {
-        print_extract_source(&point, args);
+        print_extract_source(context, &point, args);
         let data = unpack_and_replay_to_restore_point(context, &point)?;
         sync_filesystem(&data.path)?;
         rename_durably(&data.path, &destination)?;

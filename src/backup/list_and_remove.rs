@@ -61,7 +61,7 @@ pub(crate) fn warn_about_ignored_files(context: &BackupContext) -> Result<()> {
 /// Prints the recovery window and all backups in the repository, newest first.
 pub fn list_backups(context: &BackupContext, json: bool) -> Result<ProgramExit> {
     let (inventory, segments) = context.repository.inventory_with_segments()?;
-    let coverage = BackupCoverage::new(&inventory.backups, &segments);
+    let coverage = BackupCoverage::new(&inventory.backups, &segments).with_epochs(&context.epoch_history());
     let reach = |stored: &StoredBackup| coverage.reach_of(&stored.manifest.name);
     if json {
         let backups: Vec<_> =

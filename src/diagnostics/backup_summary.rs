@@ -82,7 +82,9 @@ pub(crate) fn render_backup_line(peers: &[PeerStatus]) -> String {
 fn recovery_target_option(window: &RecoveryWindow, backup: &BackupSummary) -> String {
     match window.breaks.first() {
         _ if !window.has_binlogs => String::new(),
-        None | Some(WindowBreak::BinlogsWithoutBackup { .. }) => " --to-end".into(),
+        None | Some(WindowBreak::BinlogsWithoutBackup { .. } | WindowBreak::AbandonedBranch { .. }) => {
+            " --to-end".into()
+        }
         Some(WindowBreak::ReplayFailed { transaction, .. }) => format!(" --before-transaction {transaction}"),
         Some(WindowBreak::MissingSegment { after } | WindowBreak::UnreadableSegment { after, .. }) => {
             let has_usable_binlogs = after.seqno > backup.position.seqno();

@@ -150,7 +150,7 @@ impl BackupDaemon<'_> {
                 self.lock_state().is_chain_end_lost = true;
             }
         }
-        let window = BackupCoverage::new(&backups, &cache.segments).window;
+        let window = BackupCoverage::new(&backups, &cache.segments).with_epochs(&self.context.epoch_history()).window;
         Ok((backups, window))
     }
 

@@ -26,6 +26,7 @@ fn break_to_json(found: &WindowBreak) -> Value {
         WindowBreak::UnreadableSegment { .. } => "unreadable_segment",
         WindowBreak::ReplayFailed { .. } => "replay_failed",
         WindowBreak::BinlogsWithoutBackup { .. } => "binlogs_without_backup",
+        WindowBreak::AbandonedBranch { .. } => "abandoned_branch",
     };
     json!({ "type": kind, "message": found.to_string() })
 }

@@ -3,6 +3,7 @@
 use std::fmt::{self, Display};
 
 use galera::timestamp::format_duration_ms;
+use protocol::backup::abandoned_branch::AbandonedBranch;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
 use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::backup::restore_rules::{
@@ -48,6 +49,7 @@ impl Display for RestorePreview<'_> {
         lines.push(format_labeled_line("Binlogs", &logs));
         let non_innodb = format_non_innodb_warning(&backup.manifest.non_innodb_tables);
         lines.extend(non_innodb.map(|warning| format_labeled_line("WARNING", &warning)));
+        lines.extend(self.abandoned_branch().map(|branch| format_labeled_line("WARNING", &branch.to_string())));
         if self.ignores_other_state_uuids {
             let advice = format!(
                 "this backup was selected automatically, and the repository also has backups with another state UUID. \
@@ -68,7 +70,7 @@ impl Display for RestorePreview<'_> {
         lines.extend(peers.iter().map(|peer| {
             format_labeled_line(
                 &peer.member.name,
-                &data_discarded_by_restore(peer, &backup.manifest, replay.last_seqno).to_string(),
+                &data_discarded_by_restore(peer, &backup.manifest, replay.last_commit()).to_string(),
             )
         }));
         for skipped in &replay.skipped {
@@ -108,13 +110,21 @@ impl Display for RestorePreview<'_> {
 }
 
 impl RestorePreview<'_> {
+    /// Returns the abandoned branch on which the restore ends, according to any member's epoch history.
+    fn abandoned_branch(&self) -> Option<AbandonedBranch> {
+        self.peers.iter().filter_map(PeerStatus::observation).find_map(|observation| {
+            let epochs = &observation.member_state.epoch_history;
+            AbandonedBranch::find(epochs, &self.backup.manifest, self.replay.last_commit())
+        })
+    }
+
     /// Returns the plan for `--json`. `options` are extra arguments for the confirm command.
     pub fn to_json(&self, options: &[String]) -> Value {
         let manifest = &self.backup.manifest;
         let member_to_json = |peer: &PeerStatus| {
             json!({
                 "name": peer.member.name,
-                "discarded": data_discarded_by_restore(peer, manifest, self.replay.last_seqno).to_string(),
+                "discarded": data_discarded_by_restore(peer, manifest, self.replay.last_commit()).to_string(),
                 "free_bytes": peer.observation().and_then(|observation| observation.host.free_bytes),
             })
         };
@@ -130,6 +140,7 @@ impl RestorePreview<'_> {
             "recovery_window": self.window.map(recovery_window_to_json),
             "backup_that_reaches_further": self.further_window.map(|window| &window.backup),
             "ignores_other_state_uuids": self.ignores_other_state_uuids,
+            "may_end_on_abandoned_branch": self.abandoned_branch().is_some(),
             "members": self.peers.iter().map(member_to_json).collect::<Vec<_>>(),
             "disk_bytes_needed": disk_bytes_for_restore(manifest.data_bytes),
             "confirm_command": self.confirm_arguments(options).join(" "),

@@ -339,6 +339,13 @@ pub struct ReplayPlan {
 }
 
 impl ReplayPlan {
+    /// Returns the highest applied seqno, with the time of the last applied transaction.
+    pub fn last_commit(&self) -> Option<BinlogCommitId> {
+        Some(BinlogCommitId { seqno: self.last_seqno?, time: self.last_applied.as_ref()?.time })
+    }
+}
+
+impl ReplayPlan {
     /// Returns whether the restore applies the transaction `id`.
     pub fn applies(&self, id: TransactionId) -> bool {
         self.first_applied.is_some_and(|first| first <= id)

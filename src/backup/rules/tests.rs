@@ -1,5 +1,8 @@
 //! Tests of the backup rules: retention, binlog chains, recovery targets, task assignment and restore checks.
 
+mod abandoned_branch;
+mod recovery_targets;
+mod recovery_window;
 mod state_uuids;
 
 use std::time::Duration;
@@ -11,13 +14,12 @@ use galera::table_test::check_all_rows;
 use galera::timestamp::Timestamp;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
-use proptest::prelude::*;
 use protocol::backup::binlog_chain::{
     BackupChainPosition, BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain,
     segments_to_replay,
 };
 use protocol::backup::manifest_and_retention::{
-    BackupManifest, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
+    BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
 };
 use protocol::backup::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
@@ -29,10 +31,9 @@ use protocol::fixtures::*;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 
-use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
 use super::task_assignment_and_schedule::{
-    AssignedTaskProgress, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks, is_restore_running,
-    select_backup_source, select_verifier, should_archive_binlogs,
+    AssignedTaskProgress, DueTask, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks,
+    is_restore_running, select_backup_source, select_verifier, should_archive_binlogs,
 };
 
 /// Returns the timestamp of transaction `n`. In these tests, `n` is also its GTID sequence number and its seqno.
@@ -67,7 +68,13 @@ fn chain_position(n: u64, transactions_after_commit: u64) -> BackupChainPosition
 }
 
 pub(crate) fn segment((after, last): (u64, u64)) -> BinlogSegment {
-    BinlogSegment { chain: "chain".into(), after: commit_id(after), last: commit_id(last), encrypted: false }
+    BinlogSegment {
+        chain: "chain".into(),
+        after: commit_id(after),
+        last: commit_id(last),
+        encrypted: false,
+        name_mac: "0".into(),
+    }
 }
 
 pub(crate) fn manifest(n: u64) -> BackupManifest {
@@ -77,14 +84,16 @@ pub(crate) fn manifest(n: u64) -> BackupManifest {
         cluster: "galera".into(),
         taken_from: "mysql/2".into(),
         finished_at: time(n),
+        trigger: BackupTrigger::Schedule,
         position: position_at(n),
         min_innodb_seqno: n,
         epoch_id: Some(Uuid::from_u128(1)),
         chain_position: Some(chain_position(n, 0)),
         server_version: "10.11.19-MariaDB".into(),
         tool_version: "1".into(),
-        lower_case_table_names: 0,
+        server_settings: Default::default(),
         databases: vec!["shop".into()],
+        non_innodb_tables: Vec::new(),
         table_checksums: Vec::new(),
         recipients: Vec::new(),
         data_bytes: 100,
@@ -101,9 +110,15 @@ fn foreign_position() -> Position {
 pub(crate) fn stored_backups(all: &str) -> Vec<StoredBackup> {
     let parse_token = |token: &str| {
         let backup = manifest(token.trim_end_matches(['*', '!', 'h']).parse().unwrap());
-        let passed = token.contains('*').then_some(VerificationResult::Passed { tables: 1, restore_secs: 1 });
+        let passed = token.contains('*').then_some(VerificationResult::Passed {
+            tables: 1,
+            restore_secs: 1,
+            broken_tables: Vec::new(),
+        });
         let found = passed.or(token.contains('!').then(|| VerificationResult::Corrupt { reason: "torn".into() }));
         let verification = found.map(|result| VerificationRecord {
+            sequence_number: backup.sequence_number,
+            replay: None,
             verified_at: backup.finished_at,
             member: "mysql/2".into(),
             result,
@@ -244,71 +259,6 @@ fn gaps_in_the_local_binlog_are_detected() {
 }
 
 #[test]
-fn replay_stops_exactly_at_the_target_or_is_refused() {
-    let log = || vec![commit(4), commit(5), ddl(6), ddl(7), commit(8), commit(9)];
-    let late = |item: BinlogTransaction| BinlogTransaction { time: time(50), ..item };
-    let (in_backup, beyond) =
-        (TargetUnreachable::BeforeBackup(gtid(6), time(6)), TargetUnreachable::BeyondArchive(gtid(9), time(9)));
-    let rows = [
-        (RecoveryTarget::EndOfLogs, log(), false, Ok((3, 3))),
-        (RecoveryTarget::EndOfLogs, log(), true, Err(TargetUnreachable::ArchiveGap(gtid(9), time(9)))),
-        (RecoveryTarget::Backup, log(), false, Ok((0, 0))),
-        (RecoveryTarget::Gtid(gtid(6)), log(), false, Ok((0, 0))),
-        (RecoveryTarget::Gtid(gtid(8)), log(), true, Ok((3, 2))),
-        (RecoveryTarget::Gtid(gtid(9)), log(), false, Ok((3, 3))),
-        (RecoveryTarget::Gtid(gtid(10)), log(), false, Err(beyond.clone())),
-        (RecoveryTarget::BeforeGtid(gtid(6)), log(), false, Err(in_backup.clone())),
-        (RecoveryTarget::BeforeGtid(gtid(7)), log(), false, Ok((3, 0))),
-        (RecoveryTarget::Time(time(5)), log(), false, Err(in_backup)),
-        (RecoveryTarget::Time(time(6)), log(), false, Ok((3, 0))),
-        (RecoveryTarget::Time(time(8)), log(), false, Ok((3, 2))),
-        (RecoveryTarget::Time(time(9)), log(), false, Err(beyond)),
-        (RecoveryTarget::Time(time(9)), vec![commit(5), ddl(6), late(commit(7)), commit(8)], false, Ok((2, 0))),
-        (RecoveryTarget::EndOfLogs, vec![late(commit(5))], false, Err(TargetUnreachable::DivergedChain)),
-        (RecoveryTarget::EndOfLogs, vec![commit(5), commit(6)], false, Err(TargetUnreachable::DivergedChain)),
-        (RecoveryTarget::EndOfLogs, vec![commit(5), ddl(7)], false, Err(TargetUnreachable::DivergedChain)),
-    ];
-    let backup = BackupManifest { chain_position: Some(chain_position(5, 1)), ..manifest(6) };
-    check_all_rows(rows, |(target, log, more, expected)| {
-        let found = target.replay_start(&backup).and_then(|point| {
-            let Some(point) = point else { return Ok((0, 0)) };
-            let mut planner = ReplayPlanner::new(point, commit_id(3), target);
-            log.iter().try_for_each(|item| planner.push_transaction(item).map(drop))?;
-            planner.finish(more).map(|item| (item.skipped, item.applied))
-        });
-        assert_eq!(found, expected, "{target:?} {log:?}");
-    });
-    assert_eq!(RecoveryTarget::Time(time(7)).best_backup(&stored_backups("1 3 5! 9")).unwrap().manifest.name, "3");
-}
-
-proptest! {
-    /// Archivers may continue from the end of any stored segment, and expired segments are deleted before the replay.
-    #[test]
-    fn each_transaction_is_applied_once_with_concurrent_archivers(steps: Vec<(prop::sample::Index, u8)>, from in 0..200_u64) {
-        let (mut ends, mut stored) = (vec![0], Vec::new());
-        for (end, length) in steps {
-            let (after, length) = (*end.get(&ends), 1 + u64::from(length));
-            ends.push(after + length);
-            stored.push(segment((after, after + length)));
-        }
-        stored.retain(|item| !is_segment_expired(&stored_backups(&from.to_string()), item));
-        let point = chain_position(from, 0);
-        let path = segments_to_replay(&point, &stored);
-        let mut planner = ReplayPlanner::new(&point, path.first().map_or(point.last_commit, |item| item.after), RecoveryTarget::EndOfLogs);
-        let read = path.iter().flat_map(|item| item.after.seqno + 1..=item.last.seqno);
-        let applied = read.filter(|n| planner.push_transaction(&commit(*n)).unwrap());
-        prop_assert!(applied.eq(from + 1..=*ends.iter().max().unwrap()));
-    }
-}
-
-#[test]
-fn trailing_ddl_in_a_backup_is_not_replayed() {
-    let point = chain_position(5, 3);
-    let mut planner = ReplayPlanner::new(&point, commit_id(5), RecoveryTarget::EndOfLogs);
-    assert_eq!([6, 7, 8, 9].map(|n| planner.push_transaction(&ddl(n))), [false, false, false, true].map(Ok));
-}
-
-#[test]
 fn backup_source_is_the_last_healthy_idle_member() {
     let full = |n| synced(n).with(|observation| observation.host.tmpdir_write_error = Some("/tmp: full".into()));
     let names = (0..3).map(|n| member(n).name).collect();
@@ -384,7 +334,8 @@ fn busy_member_leaves_backups_to_an_idle_one_only_in_a_shared_repository() {
 #[test]
 fn errand_succeeds_only_after_the_assigned_member_has_run_the_task() {
     use AssignedTaskProgress::{Failed, NotRunning, Running, Succeeded, Unknown};
-    let failure = BackupTaskFailure { task: BackupTask::Take, failed_at: time(5), reason: "full".into() };
+    let failure =
+        BackupTaskFailure { task: BackupTask::Take, failed_at: time(5), reason: "full".into(), last_success: Some(5) };
     let idle = MemberBackupStatus::default();
     let running = |task| MemberBackupStatus { running_task: Some(task), ..idle.clone() };
     let (taking, verifying) = (running(BackupTask::Take), running(BackupTask::Verify));
@@ -428,7 +379,9 @@ fn verifier_needs_space_and_archiver_needs_quorum() {
         position: position_at(5),
         age_secs: n.into(),
         verified: false,
+        broken_tables: Vec::new(),
         has_chain_position: false,
+        is_dated_in_future: false,
     };
     let rows = [
         (cluster_with_third(archiver()), "mysql/2", [false, false, true]),
@@ -459,14 +412,15 @@ fn verifier_needs_space_and_archiver_needs_quorum() {
 
 #[test]
 fn due_tasks_follow_schedule_and_chain_state() {
-    use protocol::backup::member_status::BackupTask::Take;
-    use protocol::backup::member_status::BackupTask::Verify;
+    use protocol::backup::member_status::BackupTask::{Take, Verify};
     let never = DueTaskInputs {
         now: time(9),
         last_backup_slot: None,
         last_verify_slot: None,
         archive_binlogs: false,
+        is_window_broken: false,
         server_version: Some("10.11.20"),
+        server_settings: None,
     };
     let (both, logs) = (
         DueTaskInputs { last_backup_slot: Some(time(5)), last_verify_slot: Some(time(5)), ..never },
@@ -486,9 +440,8 @@ fn due_tasks_follow_schedule_and_chain_state() {
         (both, "6!", all_members(synced), vec![Take], "a corrupt backup is replaced"),
         (both, "6! 7", all_members(synced), vec![Verify], "the replacement is verified"),
         (both, "6! 7!", all_members(synced), vec![], "a corrupt replacement is not replaced again"),
-        (both, "600*", all_members(synced), vec![], "clock skew is tolerated"),
-        (both, "86409*", all_members(synced), vec![], "clock skew of exactly one day"),
-        (both, "90000*", all_members(synced), vec![Take, Verify], "clock skew of more than a day"),
+        (both, "309*", all_members(synced), vec![], "clock skew of five minutes is tolerated"),
+        (both, "310*", all_members(synced), vec![Take, Verify], "a backup from the future does not count"),
         (both, "6h*", all_members(synced), vec![Take], "after a restore"),
         (
             DueTaskInputs { server_version: Some("11.8.3"), ..both },
@@ -519,7 +472,8 @@ fn due_tasks_follow_schedule_and_chain_state() {
         (logs, "4 5", all_members(lacks), vec![], "members have not seen the newest backup yet"),
     ];
     check_all_rows(rows, |(schedule, stored, peers, tasks, case)| {
-        assert_eq!(due_tasks(&schedule, &stored_backups(stored), &peers, "mysql/2"), tasks, "{case}")
+        let due = due_tasks(&schedule, &stored_backups(stored), &peers, "mysql/2");
+        assert_eq!(due.into_iter().map(DueTask::task).collect::<Vec<_>>(), tasks, "{case}")
     });
 }
 
@@ -596,7 +550,7 @@ fn restore_reports_the_data_it_discards() {
         (unreachable_peer(0), None, DiscardedData::Unknown),
     ];
     check_all_rows(rows, |(peer, replayed, expected)| {
-        assert_eq!(data_discarded_by_restore(&peer, &manifest(5), replayed), expected)
+        assert_eq!(data_discarded_by_restore(&peer, &manifest(5), replayed.map(commit_id)), expected)
     });
     let (epochs, next) = plan_restore_epoch(
         &[empty_member(0), down_member(1, 8), down_member(2, 9)].map(reachable),
@@ -628,7 +582,9 @@ fn backup_status_raises_the_matching_warnings() {
         position: position_at(5),
         age_secs: 100,
         verified: true,
+        broken_tables: Vec::new(),
         has_chain_position: true,
+        is_dated_in_future: false,
     };
     let fine = || MemberBackupStatus {
         backups: vec![good()],
@@ -637,7 +593,7 @@ fn backup_status_raises_the_matching_warnings() {
         uptime_secs: 101,
         ..MemberBackupStatus::default()
     };
-    let failure = |task| BackupTaskFailure { task, failed_at: time(5), reason: "full".into() };
+    let failure = |task| BackupTaskFailure { task, failed_at: time(5), reason: "full".into(), last_success: Some(5) };
     let rows = [
         (fine(), vec![]),
         (

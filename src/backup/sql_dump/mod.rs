@@ -60,7 +60,7 @@ pub fn dump_tables(context: &BackupContext, args: &RestorePointArgs, selection: 
     let output = reserve_stdout()?;
     let point = RestorePoint::from_args(&context.repository, args, Some(context.spool_dir()))?;
     context.run_exclusively(BackupTask::Restore, || {
-        print_extract_source(&point, args);
+        print_extract_source(context, &point, args);
         let data = unpack_and_replay_to_restore_point(context, &point)?;
 
         // The binlogs may have converted some of the backup's tables to InnoDB, and created others.

@@ -11,6 +11,7 @@
 //!
 //! Task assignment and recovery targets are in the `rules` module of the `galera-backup` crate.
 
+pub mod abandoned_branch;
 pub mod binlog_chain;
 pub mod cluster_status;
 pub mod manifest_and_retention;

@@ -11,8 +11,10 @@ use galera::timestamp::Timestamp;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
+use super::abandoned_branch::AbandonedBranch;
 use super::binlog_chain::BinlogSegment;
 use super::manifest_and_retention::{ReplayFailure, ReplayRecord, StoredBackup};
+use crate::types::epoch::EpochHistory;
 
 /// The most recent period without a gap to which the cluster can be restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +60,8 @@ pub enum WindowBreak {
     ReplayFailed { transaction: TransactionId, time: Timestamp, reason: String },
     /// The newest binlogs belong to a chain whose backups are all deleted or corrupt.
     BinlogsWithoutBackup { chain: String },
+    /// The window ends with commits after seqno `diverged_at` that a later bootstrap left out.
+    AbandonedBranch { diverged_at: u64 },
 }
 
 impl Display for WindowBreak {
@@ -78,6 +82,12 @@ impl Display for WindowBreak {
             }
             Self::BinlogsWithoutBackup { chain } => {
                 write!(f, "the newest binlogs follow backup {chain}, which is missing or corrupt")
+            }
+            Self::AbandonedBranch { diverged_at } => {
+                write!(
+                    f,
+                    "the window ends on a branch that the cluster abandoned in a bootstrap at seqno {diverged_at}"
+                )
             }
         }
     }
@@ -145,6 +155,17 @@ impl<'a> BackupCoverage<'a> {
             .collect();
         let window = find_window(&current_reaches(&reaches), &reaches, &chains);
         BackupCoverage { reaches, window }
+    }
+
+    /// Adds a break to the window if the cluster's `epochs` show that it ends on an abandoned branch.
+    pub fn with_epochs(mut self, epochs: &EpochHistory) -> BackupCoverage<'a> {
+        let reach = self.window.as_ref().and_then(|window| self.reach_of(&window.backup));
+        let branch =
+            reach.and_then(|reach| AbandonedBranch::find(epochs, &reach.backup.manifest, reach.last_binlog_commit()));
+        if let (Some(window), Some(AbandonedBranch { diverged_at, is_certain: true })) = (&mut self.window, branch) {
+            window.breaks.push(WindowBreak::AbandonedBranch { diverged_at });
+        }
+        self
     }
 
     /// Returns the window that contains the backup called `name`, which may be an earlier one than [`Self::window`].

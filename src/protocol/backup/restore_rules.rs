@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 
+use galera::binlog::BinlogCommitId;
 use galera::position::Position;
 use galera::uuid::Uuid;
 
+use super::abandoned_branch::AbandonedBranch;
 use super::manifest_and_retention::BackupManifest;
 use crate::format::{format_bytes, format_names};
 use crate::maintenance::{
@@ -366,8 +368,12 @@ impl Display for DiscardedData {
     }
 }
 
-/// Returns the data that `peer` loses if `backup` is restored and binlogs are replayed up to seqno `replayed`.
-pub fn data_discarded_by_restore(peer: &PeerStatus, backup: &BackupManifest, replayed: Option<u64>) -> DiscardedData {
+/// Returns the data that `peer` loses if `backup` is restored and binlogs are replayed up to the commit `replayed`.
+pub fn data_discarded_by_restore(
+    peer: &PeerStatus,
+    backup: &BackupManifest,
+    replayed: Option<BinlogCommitId>,
+) -> DiscardedData {
     let Some(observation) = peer.observation() else { return DiscardedData::Unknown };
     let Some(position) = observation.position_status.upper_bound() else {
         return if observation.disk.has_data() { DiscardedData::Unknown } else { DiscardedData::Nothing };
@@ -375,14 +381,14 @@ pub fn data_discarded_by_restore(peer: &PeerStatus, backup: &BackupManifest, rep
     if position.state_uuid() != backup.position.state_uuid() {
         return DiscardedData::All(position);
     }
-    // The backup may belong to a diverged branch that a forced bootstrap excluded.
-    let common = match observation.member_state.epoch_history.commits_missing_from_cluster(
-        backup.position,
-        backup.epoch_id,
-        &observation.member_state.epoch_history,
-    ) {
+    // The backup, or only its binlogs, may belong to a diverged branch that a forced bootstrap excluded.
+    let epochs = &observation.member_state.epoch_history;
+    let common = match epochs.commits_missing_from_cluster(backup.position, backup.epoch_id, epochs) {
         ExtraCommits::Present { diverged_at, .. } => diverged_at,
-        ExtraCommits::None => replayed.unwrap_or(backup.position.seqno()),
+        ExtraCommits::None => match AbandonedBranch::find(epochs, backup, replayed) {
+            Some(branch) => branch.diverged_at,
+            None => replayed.map_or(backup.position.seqno(), |commit| commit.seqno),
+        },
     };
     if position.seqno() > common {
         DiscardedData::SeqnoRange(common + 1, position.seqno())

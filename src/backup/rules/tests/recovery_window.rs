@@ -66,6 +66,7 @@ fn describe(window: &RecoveryWindow) -> String {
         WindowBreak::UnreadableSegment { .. } => ", unreadable",
         WindowBreak::ReplayFailed { .. } => ", failed",
         WindowBreak::BinlogsWithoutBackup { .. } => ", no backup",
+        WindowBreak::AbandonedBranch { .. } => ", abandoned",
     });
     format!("{}..{} by {}{verified}{}", secs(window.from), secs(window.to), window.backup, breaks.collect::<String>())
 }

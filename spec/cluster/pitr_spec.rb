@@ -67,6 +67,7 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
   it 'archives binlogs without a gap despite the archiver losing its disk, a crash of all members, and clock skew' do
     first = backup_names
     configure_backup([1], env: ["LD_PRELOAD=#{Dir['/usr/lib/*/faketime/libfaketime.so.1'].first}", 'FAKETIME=+10m', 'FAKETIME_DONT_FAKE_MONOTONIC=1'])
+    expect(lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -o -x galera-backup)/maps').out).to include('libfaketime')
     under_load(0) do
       wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }
       lab.power_off(2)
@@ -171,7 +172,7 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     expect(backup(1, 'transactions', backup_names[-2]).text).to include('DROP TABLE', "transactions #{backup_names.last}")
     expect(backup(1, 'restore', '--before-transaction', mistake).text).to include("Backup #{backup_names[-2]}", 'ALL its data')
     expect(backup(1, 'list').out.scan(/State UUID +(\w+)/).flatten.uniq).to eq(%w[same DIFFERENT])
-    expect(lab.exec(0, 'cat', ctl(0, 'report').out[%r{/\S+/report\.txt}]).out).to include("The backup that reaches furthest is #{backup_names.last}", "- #{backup_names[-2]}")
+    expect(lab.exec(0, 'cat', ctl(0, 'report').out[%r{/\S+/report\.txt}]).text).to include("The backup that reaches furthest is #{backup_names.last}", "- #{backup_names[-2]}")
   end
 
   it 'restores into a new deployment with another name after a total loss' do

@@ -6,6 +6,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::process::CommandExt;
 use std::path::{self, Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -162,6 +163,8 @@ impl Daemon {
             .args(args.filter(|a| a != "--detach"))
             .env(DETACHED_ENV_VAR, "1")
             .envs(self.single_malloc_arena.then_some(("MALLOC_ARENA_MAX", "1")))
+            // Resets the file system group ID. If it differed from the effective one, glibc would ignore the variable.
+            .gid(nix::unistd::Gid::effective().as_raw())
             .current_dir("/")
             .stdin(Stdio::null())
             .stdout(log.try_clone().context("could not duplicate the log file descriptor")?)

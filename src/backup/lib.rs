@@ -13,9 +13,9 @@
 //! | Support | [`config`], [`context_and_task_lock`], [`output`], `table_checks`, `table_checksums`, `io_guards_and_hashing` |
 //! | Explaining waits and failures | `server_wait`, `tool_errors` |
 
+pub mod archived_transaction;
 mod authenticated_frames;
 pub mod authentication;
-pub mod archived_transaction;
 pub mod bbr;
 mod binlog_archive;
 mod binlog_reader;

@@ -69,12 +69,14 @@ pub fn backup_to_json(stored: &StoredBackup, reach: Option<&BackupReach>) -> Val
 }
 
 pub fn transaction_to_json(transaction: &ArchivedTransaction) -> Value {
-    let change_to_json = |change: &TableChange| json!({
+    let change_to_json = |change: &TableChange| {
+        json!({
             "kind": change.kind.keyword(),
             "database": change.database,
             "table": change.table,
             "rows": change.rows,
-        });
+        })
+    };
     json!({
         "id": transaction.id.to_string(),
         "time": transaction.time.to_rfc3339(),

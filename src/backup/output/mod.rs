@@ -14,8 +14,8 @@ use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::schema_fingerprint::TableCountWithExamples;
 
 use crate::archived_transaction::ArchivedTransaction;
-use crate::table_checks::format_table_list;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
+use crate::table_checks::format_table_list;
 
 /// Prints a message to standard output, wrapped to the terminal width.
 pub(crate) fn print_wrapped(message: &str) {
@@ -27,7 +27,11 @@ pub(crate) fn print_backup_removed(name: &str) {
 }
 
 /// Renders the transactions on both sides of the recovery target, and those that are skipped.
-pub(crate) fn render_target_transactions(backup: &BackupManifest, target: RecoveryTarget, replay: &ReplayPlan) -> String {
+pub(crate) fn render_target_transactions(
+    backup: &BackupManifest,
+    target: RecoveryTarget,
+    replay: &ReplayPlan,
+) -> String {
     let line = |label: &str, text: &str| wrap_after_prefix(&format!("  {label:<15} "), text);
     let describe = |transaction: &ArchivedTransaction| format!("{transaction}: {}", transaction.summary());
     let last_applied = match (&replay.last_applied, &backup.chain_position) {
@@ -89,7 +93,8 @@ fn describe_replay(stored: &StoredBackup) -> String {
 /// Renders the recovery window and its breaks. `current_uuids` are the candidates for the cluster's state UUID.
 pub(crate) fn render_recovery_window(window: &RecoveryWindow, current_uuids: &[Uuid]) -> String {
     let is_current = current_uuids.is_empty() || current_uuids.contains(&window.state_uuid);
-    let subject = if is_current { "The cluster" } else { "No backup has the cluster's state UUID. The newest other data" };
+    let subject =
+        if is_current { "The cluster" } else { "No backup has the cluster's state UUID. The newest other data" };
     let breaks = window.breaks.iter().map(|found| format!("Later commits are NOT recoverable: {found}."));
     let gap = "The window starts after a gap. For earlier points, see the Binlogs line of each older backup.";
     let gap = window.starts_after_gap.then(|| gap.to_owned());
@@ -109,7 +114,12 @@ fn render_backup_details(stored: &StoredBackup) -> [String; 5] {
     };
     let verification_text = match verification {
         None => "not yet".into(),
-        Some(VerificationRecord { verified_at, member, result: VerificationResult::Passed { restore_secs, .. }, .. }) => {
+        Some(VerificationRecord {
+            verified_at,
+            member,
+            result: VerificationResult::Passed { restore_secs, .. },
+            ..
+        }) => {
             let exceptions = match stored.broken_tables() {
                 [] => String::new(),
                 tables => format!(", except for {} (already broken in the cluster)", format_table_list(tables)),

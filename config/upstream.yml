@@ -39,7 +39,7 @@ haproxy/debian-3.0.11-1+deb13u6.tar.xz:
   version: '3.0.11-1+deb13u6'
   license: GPL-2.0-or-later AND LGPL-2.1-or-later
   shipped: true
-  note: "Backported upstream security fixes for HTTP/1 and HTTP/2, which the health port serves without authentication."
+  note: "Backported upstream security fixes for HTTP/1 and HTTP/2, because the health port accepts unauthenticated requests over both protocols."
   source: haproxy
   patches: true
   series: '3.0'

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'time'
 require 'json'
 require 'io/wait'
 require 'socket'
@@ -106,7 +107,16 @@ module ClusterSpec
   def failed_handshakes
     lab.vms.flat_map do |vm|
       vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|v[13] alert|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
-    end
+    end.reject { |line| reset_by_agent_restart?(line) }
+  end
+
+  # Returns whether a log line is about a health check that was still connecting when a deploy stopped the member's agent.
+  def reset_by_agent_restart?(line)
+    member = line[/Server \w+\/mysql-(\d+) is DOWN.*Connection reset by peer/, 1] or return false
+    # haproxy.err.log repeats these lines of haproxy.log, without a time.
+    time = line[/haproxy\.log:(\S+)/, 1] or return true
+    starts = log(Integer(member), 'galera-agent/galera-agent.log').scan(/^(\S+) INFO agent\.started/).flatten
+    starts.any? { |start| (Time.iso8601(start) - Time.iso8601(time)).between?(0, 20) }
   end
 
   # The definitions of the certificate variables in deployment.yml.

@@ -62,7 +62,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
       wait('only the certificate alert') { prometheus.labels(alerts, 'alertname') == ['GaleraCertificateExpiring'] }
 
       # This cluster has no backups and no waiting member, and the size of its IST window may be unknown.
-      expected_empty = ['Last verified backup', 'Backup age', 'Supervisor wait time', 'IST window and SST duration']
+      expected_empty = ['Backups verified up to', 'Backup age', 'Supervisor wait time', 'IST window and SST duration']
       wait('data in all dashboard panels', 30) { (prometheus.empty_dashboard_panels - expected_empty).empty? }
     end
   end

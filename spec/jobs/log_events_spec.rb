@@ -5,7 +5,7 @@ require 'yaml'
 # Generates the reference of log events from the logging calls in the source code and support/log_events.yml.
 RSpec.describe 'Log events' do
   # A logging call, up to the matching parenthesis.
-  call = /log::(?<function>info|warn|error|event|format_line_now)(?<body>\((?:"(?:\\.|[^"\\])*"|[^"()]|\g<body>)*\))/
+  call = /(?:log|LogEvent)::(?<function>info|warn|error|event|new|format_line_now)(?<body>\((?:"(?:\\.|[^"\\])*"|[^"()]|\g<body>)*\))/
 
   let(:sections) { YAML.safe_load_file(File.join(__dir__, 'support/log_events.yml')) }
 

@@ -7,6 +7,9 @@ use std::io::Write as _;
 use std::sync::{Mutex, OnceLock};
 use std::time::SystemTime;
 
+use protocol::log_event::LogEvent;
+pub use protocol::log_event::LogLevel;
+
 static INSTANCE: OnceLock<String> = OnceLock::new();
 static POSITION: Mutex<Option<String>> = Mutex::new(None);
 
@@ -27,20 +30,18 @@ pub fn now_rfc3339() -> String {
     humantime::format_rfc3339_millis(SystemTime::now()).to_string()
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogLevel {
-    Info,
-    /// Something unexpected happened, and the program continues.
-    Warn,
-    /// A failure that needs an operator's attention.
-    Error,
-}
-
 /// Logs an event to stderr. `name` is a fixed, searchable identifier such as `mariadbd.crashed`.
 pub fn event(level: LogLevel, name: &str, fields: &[(&str, &dyn Display)]) {
     let line = format_line_now(level, name, fields);
     // A failed write to stderr cannot be reported anywhere.
     let _ = std::io::stderr().lock().write_all(line.as_bytes());
+}
+
+/// Logs an event that a state machine returned, unless it is only for the journal.
+pub fn write(log_event: &LogEvent) {
+    let Some(level) = log_event.level else { return };
+    let fields: Vec<_> = log_event.fields.iter().map(|(key, value)| (*key, value as &dyn Display)).collect();
+    event(level, log_event.name, &fields);
 }
 
 /// Formats an event as a log line with the current time, for writing somewhere other than stderr.

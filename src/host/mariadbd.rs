@@ -390,11 +390,6 @@ pub fn last_run_log_markers(config: &MemberConfig) -> Vec<LogMarker> {
     log_markers_of_last_run(&read_error_log_from(config, 0))
 }
 
-/// Returns the error messages that were logged after `offset`, oldest first, without secrets and client text.
-pub fn error_messages_from(config: &MemberConfig, offset: u64) -> Vec<String> {
-    error_messages(&read_error_log_from(config, offset)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt;

@@ -21,6 +21,12 @@ pub struct ProcessHandle {
     start_ticks: u64,
 }
 
+impl From<ProcessId> for ProcessHandle {
+    fn from(id: ProcessId) -> ProcessHandle {
+        ProcessHandle { pid: id.pid, start_ticks: id.start_ticks }
+    }
+}
+
 impl ProcessHandle {
     /// Returns a handle to the running process with this PID, or `None` if there is none or it is a zombie.
     pub fn from_pid(pid: i32) -> Option<ProcessHandle> {

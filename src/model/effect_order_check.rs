@@ -41,6 +41,8 @@ fn effect_kind(effect: &Effect) -> Option<EffectKind> {
         Effect::QuarantineDatadir
         | Effect::CopyStateIntoDatadir
         | Effect::StopServer(_)
+        | Effect::RemoveFence
+        | Effect::SaveOperationOutcome(_)
         | Effect::Reevaluate
         | Effect::CoordinateBootstrap(..)
         | Effect::Log(_) => {

@@ -118,6 +118,7 @@ impl SimWorld {
             let node = &mut self.nodes[i];
             match effect {
                 Effect::SaveFence(fence) => node.fence = Some(fence),
+                Effect::RemoveFence => node.fence = None,
                 Effect::SaveState(member_state) => node.member_state = *member_state,
                 Effect::WriteGrastateUuid(position) => {
                     if !node.grastate.has_state_uuid
@@ -181,6 +182,7 @@ impl SimWorld {
                 Effect::Reevaluate
                 | Effect::CoordinateBootstrap(..)
                 | Effect::Log(_)
+                | Effect::SaveOperationOutcome(_)
                 | Effect::CopyStateIntoDatadir => {}
             }
         }

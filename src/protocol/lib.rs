@@ -31,11 +31,11 @@
 //! | [`types`] | Shared data types: observations, positions, epochs, fences, maintenance records |
 //! | [`state`] | The state that each member persists outside its data directory |
 //! | [`rules`] | Decision functions: bootstrap, join, leave, start mode, PC recovery, health, switchover and others |
-//! | [`supervisor`] | State machines of the process that starts, watches and stops one `mariadbd` |
+//! | [`supervisor`] | State machine of the process that starts, watches and stops one `mariadbd` |
 //! | [`coordinator`] | State machine that fences the members, bootstraps the cluster and joins the rest |
 //! | [`maintenance`] | Maintenance mode, which suspends automatic actions |
 //! | [`backup`] | Backup and restore types and rules that other crates share |
-//! | [`exit_codes`] | Process exit codes |
+//! | [`exit_codes`], [`log_event`] | Process exit codes and log events |
 //! | [`mod@format`], [`terminal_text`], [`member_table`] | Formatting for an 80-column terminal |
 //! | [`operator_instruction`], [`shell_commands`] | Instructions and commands suggested to the operator |
 //! | `fixtures`, `arbitrary` | Test fixtures and proptest strategies (feature `testing`) |
@@ -49,6 +49,7 @@ pub mod exit_codes;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixtures;
 pub mod format;
+pub mod log_event;
 pub mod maintenance;
 pub mod member_table;
 pub mod operator_instruction;

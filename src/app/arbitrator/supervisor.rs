@@ -11,7 +11,7 @@ use host::log;
 use protocol::rules::arbitrator::{
     ArbitratorDecision, GarbdState, GarbdStopReason, decide_arbitrator_action, garbd_kill_reason,
 };
-use protocol::supervisor::stopped::backoff::restart_backoff;
+use protocol::supervisor::backoff::restart_backoff;
 use protocol::types::arbitrator::ArbitratorStatus;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;

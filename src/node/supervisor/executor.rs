@@ -1,225 +1,216 @@
-//! Executes the effects returned by [`protocol::supervisor::transitions`]: file writes, server starts and log events.
+//! Executes the supervisor's commands. [`SupervisorCommand`] documents each command and its result.
 
+use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
-use galera::wsrep::WsrepStatus;
-use host::processes::find_mariadbd;
+use anyhow::{Context, Result};
+use host::agent_api::client::AgentClient;
+use host::files::sync_filesystem;
+use host::offline_position::inspect_datadir_and_recover_position;
+use host::operator_hooks::{OperatorHookKind, run_hooks};
 use host::random::random_uuid;
-use host::{log, mariadbd};
-use protocol::rules::donor_selection::DonorSelection;
+use host::{log, mariadbd, processes, startup_setup};
+use protocol::log_event::LogEvent;
 use protocol::state::MemberState;
-use protocol::supervisor::activity_text::SupervisorActivity;
-use protocol::supervisor::running::RunningEvent;
-use protocol::supervisor::transitions::{
-    Effect, EpochStamp, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, StartOptions, TransitionLogEvent,
-    Transitions,
-};
-use protocol::types::cluster_topology::join_names;
-use protocol::types::datadir::DatadirState;
-use protocol::types::fence::Fence;
+use protocol::supervisor::command::SupervisorCommand;
+use protocol::supervisor::event::{AutoBootstrapResult, PositionRecoveryResult, ServerEvent, SupervisorEvent};
+use protocol::supervisor::transitions::EpochStamp;
+use protocol::types::cluster_topology::Member;
+use protocol::types::control::ControlReply;
 use serde_json::json;
 
-use super::child::ChildHandle;
-use super::running::RunningServer;
-use super::{SupervisorRuntime, SupervisorStage};
+use super::server_handle::ServerHandle;
+use super::{SupervisorExecutor, error_text, isolate_before_stop, post_sync, shutdown, snapshots, spawn_thread};
+use crate::coordinator::{self, BootstrapExitReport};
 
-/// Generates the ID and creation time for a new epoch. They are passed in so that transitions stay deterministic.
-pub(super) fn new_epoch_stamp() -> Result<EpochStamp> {
-    Ok(EpochStamp { epoch_id: random_uuid()?, created_at: log::now_rfc3339() })
-}
+impl SupervisorExecutor {
+    /// Executes one command, and returns its result if it is synchronous and has one.
+    ///
+    /// The failure of a command is part of its event. An error from this function ends the supervisor.
+    pub(super) fn execute(&mut self, command: SupervisorCommand) -> Result<Option<SupervisorEvent>> {
+        use SupervisorCommand as Command;
+        use SupervisorEvent as Event;
+        let mut result = None;
+        match command {
+            Command::Apply(effects, next) => result = Some(Event::Applied(self.apply_effects(effects), next)),
+            Command::Inspect(next) => result = Some(Event::Inspected(Box::new(self.take_local_snapshot()), next)),
+            Command::LoadState => {
+                result = Some(Event::StateLoaded(Box::new(snapshots::load_member_state(&self.store))))
+            }
+            Command::LoadMaintenance => result = Some(Event::MaintenanceLoaded(self.load_maintenance())),
+            Command::PollPeers { causal_read } => {
+                self.spawn_task(move |config| Event::PeersPolled(AgentClient::poll_peers(config, causal_read)))?;
+            }
+            Command::ObserveSelf { wsrep, peers } => {
+                result = Some(Event::SelfObserved(Box::new(self.take_poll_snapshot(wsrep.map(|w| *w), peers))));
+            }
+            Command::FsyncDatadir => self.spawn_task(|config| {
+                let started_at = Instant::now();
+                let synced = sync_filesystem(&config.mariadb.data_dir);
+                Event::SstFsyncFinished(synced.map(|()| started_at.elapsed()).map_err(error_text))
+            })?,
+            Command::RunCoordinator { members, is_retry } => self.start_coordinator(members, is_retry)?,
+            Command::RunFailureHooks { reason } => self.start_failure_hooks(&reason)?,
+            Command::Reply(reply) => self.send_reply(reply),
+            Command::ReplyWithStatus => self.send_reply(ControlReply::Status(Box::new(self.status()))),
+            Command::Log(event) => self.write_log_event(event),
+            Command::Exit(exit) => self.exit = Some(exit),
 
-impl SupervisorRuntime {
-    /// Returns the pure transition functions, bound to this member's current state and fence.
-    pub(super) fn transitions(&self) -> Transitions<'_> {
-        Transitions {
-            member_name: &self.local_member.name,
-            cluster_name: &self.config.cluster.name,
-            state: &self.member_state,
-            previous_state: self.previous_member_state.as_ref(),
-            fence: self.current_fence(),
+            Command::FindServer => {
+                let not_found = || Event::NoServerFound { grastate: self.datadir.inspect().grastate };
+                result = Some(self.find_server().map_or_else(not_found, Event::ServerFound));
+            }
+            Command::AdoptServer(id) => self.server = Some(ServerHandle::adopt(id, &self.config, &self.events)?),
+            Command::PrepareDatadir => self.start_datadir_preparation()?,
+            Command::RecoverPosition(member_state) => self.start_position_recovery(*member_state)?,
+            Command::CancelOfflineWork => self.offline_progress.cancel(),
+            Command::FingerprintDatadir(start) => {
+                result = Some(Event::Fingerprinted(self.datadir.fingerprint().ok(), start));
+            }
+
+            Command::ProbeSql => self.server()?.spawn_task(|server| {
+                let (probe, wsrep) = server.probe_sql();
+                ServerEvent::SqlProbed(probe, wsrep)
+            })?,
+            Command::SampleServer { is_donor, check_client_port } => {
+                let server = self.server()?;
+                let sample = self.sample_server(server.pid(), is_donor, check_client_port);
+                result = Some(server.to_event(ServerEvent::Sampled(Box::new(sample))));
+            }
+            Command::FsyncErrorLog => mariadbd::sync_error_log(&self.config).unwrap_or_else(log_save_failure),
+            Command::MeasureDonation => {
+                let (datadir, server) = (self.datadir.clone(), self.server()?.clone());
+                let report = move |bytes| server.report(ServerEvent::DonationMeasured { bytes });
+                spawn_thread(move || datadir.estimate_sst_size_bytes().map(report))?;
+            }
+            Command::KillDonorScripts => _ = processes::kill_donor_scripts(self.server()?.pid()),
+            Command::SetPcBootstrap => {
+                self.server()?.spawn_task(|server| ServerEvent::PcBootstrapReturned(server.set_pc_bootstrap()))?;
+            }
+            Command::ResolveOrigin(wsrep) => {
+                let own = self.observe_self(Some(*wsrep));
+                self.server()?.spawn_task(move |server| post_sync::resolve_origin(&server.config, &own))?;
+            }
+            Command::SeedDatabases => self.server()?.spawn_task(post_sync::seed_databases)?,
+            Command::UpgradeSystemTables => self.server()?.spawn_task(post_sync::upgrade_system_tables)?,
+
+            Command::DrainClients => self.server()?.spawn_task(shutdown::wait_for_clients)?,
+            Command::RunFinalProbe { delay, previous_wsrep } => self.server()?.spawn_task(move |server| {
+                std::thread::sleep(delay);
+                isolate_before_stop::run_final_probe(server, previous_wsrep.as_deref())
+            })?,
+            Command::IsolateFromJoiners { arbitrators } => {
+                self.server()?.spawn_task(move |server| isolate_before_stop::isolate(server, arbitrators))?;
+            }
+            Command::KillJoinerScripts => {
+                let count = processes::kill_joiner_scripts(self.server()?.pid());
+                result = Some(self.server()?.to_event(ServerEvent::JoinerScriptsKilled { count }));
+            }
+            Command::TerminateServer { preserve_gvwstate } => {
+                if preserve_gvwstate {
+                    self.preserved_gvwstate =
+                        self.datadir.read_gvwstate_text().map_err(log_save_failure).ok().flatten();
+                }
+                self.server()?.terminate();
+            }
+            Command::ReadServerIo => {
+                let bytes = processes::total_io_bytes(self.server()?.pid());
+                result = Some(self.server()?.to_event(ServerEvent::IoRead { bytes }));
+            }
+            Command::KillServer => self.server()?.kill(),
+
+            Command::RequestEviction => self.eviction = shutdown::start_eviction(self.server()?),
+            Command::CleanUpAfterServer => {
+                self.kill_orphaned_transfers();
+                if let Some(view) = self.preserved_gvwstate.take() {
+                    self.datadir.write_gvwstate_text(&view).unwrap_or_else(log_save_failure);
+                }
+            }
+            Command::AnnounceDeparture => shutdown::announce_departure(&self.config, &self.local_member),
+        }
+        Ok(result)
+    }
+
+    fn server(&self) -> Result<&ServerHandle> {
+        self.server.as_ref().context("internal error: a command needs mariadbd, but none is supervised")
+    }
+
+    fn send_reply(&mut self, reply: ControlReply) {
+        // The client may have disconnected in the meantime.
+        let _ = self.reply_to.take().map(|client| client.send(reply));
+    }
+
+    pub(super) fn write_log_event(&self, event: LogEvent) {
+        log::write(&event);
+        if let Some(details) = event.journal_details {
+            self.journal.record_event(event.name, details);
         }
     }
 
-    /// Returns the active fence with its remaining lifetime. An expired fence counts as `None` even before the next
-    /// tick removes it.
-    pub(super) fn current_fence(&self) -> Option<Fence> {
-        self.fence.as_ref()?.remaining_at(Instant::now())
-    }
-
-    /// Collects the local facts that the transitions need to start a stopped `mariadbd`.
-    pub(super) fn start_inputs<'a>(&self, disk: &'a DatadirState) -> ServerStartInputs<'a> {
-        ServerStartInputs {
-            position: self.position_status.position(),
-            regressed_from: self.position_regression.map(|regression| regression.previous),
-            saved_view: disk.saved_view.content(),
-            mariadb_series: self.config.mariadb.series,
-            ..ServerStartInputs::default()
-        }
-    }
-
-    /// Collects the wsrep state and saved view of the running `mariadbd`, as input for the transitions.
-    pub(super) fn server_snapshot<'a>(
-        &self,
-        wsrep: &WsrepStatus,
-        disk: &'a DatadirState,
-        log_offset: u64,
-    ) -> ServerProbeResult<'a> {
-        ServerProbeResult {
-            local_state: wsrep.local_state,
-            is_primary: wsrep.is_primary(),
-            gcomm_uuid: wsrep.gcomm_uuid,
-            saved_view: disk.saved_view.content(),
-            sst: self.logged_sst(log_offset),
-        }
-    }
-
-    /// Executes the effects in order, and stops at the first error.
-    pub(super) fn execute_effects(&mut self, effects: Vec<Effect>) -> Result<()> {
-        effects.into_iter().try_for_each(|effect| match effect {
-            Effect::SaveFence(fence) => self.save_fence(fence),
-            Effect::SaveState(member_state) => self.save_state(*member_state),
-            Effect::WriteGrastateUuid(position) => self.datadir.write_grastate_uuid(position, self.store.dir()),
-            Effect::ClearGrastateSeqno => self.datadir.clear_grastate_seqno(self.store.dir()),
-            Effect::ResetStateUuid => self.datadir.delete_grastate_and_gcache(self.store.dir()),
-            Effect::SetSafeToBootstrap => self.datadir.set_safe_to_bootstrap(),
-            Effect::MoveGvwstate => self.datadir.back_up_and_disable_gvwstate(self.store.dir()),
-            Effect::WriteJointView(view) => self.datadir.write_gvwstate_text(&view.render()),
-            Effect::WritePcRecoveryView { view, use_new_uuids } => {
-                self.datadir.write_pc_recovery_view(&view, use_new_uuids)
+    fn start_datadir_preparation(&self) -> Result<()> {
+        let progress = Arc::clone(&self.offline_progress);
+        self.spawn_task(move |config| {
+            let created = startup_setup::initialize_datadir_if_empty(config, &progress).map_err(error_text);
+            if created == Ok(true) {
+                log::info("datadir.initialized", &[("path", &config.mariadb.data_dir.display())]);
             }
-            Effect::QuarantineDatadir => {
-                self.start_datadir_quarantine();
-                Ok(())
-            }
-            Effect::AbandonDatadir(options) => self.abandon_datadir(&options),
-            Effect::CopyStateIntoDatadir => self.store.copy_member_state_to(&self.config.mariadb.data_dir),
-            Effect::InstallBackup => self.install_staged_backup(),
-            Effect::StartServer(options) => self.start_server(&options),
-            Effect::StopServer(reason) => self.stop_server_unless_shutting_down(reason),
-            Effect::Promote(operation_id) => self.handle_running_event(RunningEvent::PromotionRequested(operation_id)),
-            Effect::Reevaluate => {
-                self.enter_waiting_stage(&SupervisorActivity::PollingPeersForRequestedJoin);
-                Ok(())
-            }
-            Effect::CoordinateBootstrap(proof, reachable) => {
-                self.start_auto_bootstrap(&proof, &reachable);
-                Ok(())
-            }
-            Effect::Log(event) => {
-                self.log_transition_event(&event);
-                Ok(())
-            }
+            SupervisorEvent::DatadirPrepared(created.map(drop))
         })
     }
 
-    /// Like [`Self::execute_effects`], but fails without executing anything if an effect requires a stopped server and
-    /// a `mariadbd` was started outside the supervisor.
-    pub(super) fn execute_effects_unless_foreign_server(&mut self, effects: Vec<Effect>) -> Result<()> {
-        if effects.iter().any(Effect::requires_stopped_server)
-            && let Some((process, _)) = find_mariadbd(&self.config.mariadb.defaults_file)
-        {
-            bail!("mariadbd is already running (process {}), started outside galera-start", process.pid);
-        }
-        self.execute_effects(effects)
-    }
-
-    /// Applies `update` to the member state, and persists the result before returning.
-    pub(super) fn update_state(&mut self, update: impl FnOnce(&mut MemberState)) -> Result<()> {
-        self.execute_effects(self.transitions().update_state(update))
-    }
-
-    fn save_state(&mut self, member_state: MemberState) -> Result<()> {
-        self.store.save_member_state(&member_state).context("could not save the member state")?;
-        self.member_state = member_state;
-        Ok(())
-    }
-
-    fn start_server(&mut self, options: &StartOptions) -> Result<()> {
-        if self.member_state.join.pending.is_some() {
-            self.reset_sst_fsync_tracking();
-        }
+    fn start_position_recovery(&mut self, member_state: MemberState) -> Result<()> {
+        self.server = None;
         self.kill_orphaned_transfers();
-        let log_offset = mariadbd::error_log_size_bytes(&self.config);
-        let child = mariadbd::spawn_server(&self.config, options)?;
-        let (pid, mode) = (child.id(), format!("{:?}", options.mode));
-        log::info("mariadbd.started", &[("pid", &pid), ("mode", &mode)]);
-        self.journal.record_event("mariadbd.started", json!({ "mode": options.mode, "position": options.position }));
-        // Watch the child right away, so that it stays supervised even if a later step fails.
-        let child =
-            ChildHandle::from_child(child, self.events.clone()).inspect_err(|_| mariadbd::kill_process_group(pid))?;
-        let process_id = child.process().process_id();
-        let mut running = RunningServer::new(child, options.mode, log_offset);
-        running.pc_recovery_baseline = self.member_state.is_pc_recovery_in_progress().then_some(PcRecoveryBaseline {
-            start_position: options.position,
-            datadir_fingerprint: options.datadir_fingerprint,
-        });
-        self.set_stage(SupervisorStage::Running(Box::new(running)));
-        self.update_state(|member_state| member_state.set_started_process(process_id))
-            .unwrap_or_else(log_persist_failure);
-        Ok(())
+        let (datadir, progress) = (self.datadir.clone(), Arc::clone(&self.offline_progress));
+        self.spawn_task(move |config| {
+            let disk = datadir.inspect();
+            let inspection = inspect_datadir_and_recover_position(config, &disk, &member_state, &progress);
+            let (grastate, saved_view) = (disk.grastate, datadir.inspect().saved_view);
+            let result =
+                |epoch_stamp| Box::new(PositionRecoveryResult { inspection, grastate, saved_view, epoch_stamp });
+            SupervisorEvent::PositionRecovered(new_epoch_stamp().map(result))
+        })
     }
 
-    fn log_transition_event(&self, event: &TransitionLogEvent) {
-        match event {
-            TransitionLogEvent::FirstBootstrap(proof) => {
-                self.journal.record_event("bootstrap.started", json!({ "proof": proof.to_string() }));
-            }
-            TransitionLogEvent::QuarantineRequired(allowed) => {
-                log::warn("data.quarantine_planned", &[("reason", allowed)])
-            }
-            TransitionLogEvent::DonorsRestricted(donors) => self.log_donor_choice(donors),
-            TransitionLogEvent::StateRebuilt { read_error, from_previous_copy } => {
-                log::warn("state.rebuilt", &[("read_error", read_error), ("from_previous_copy", from_previous_copy)]);
-                self.journal.record_event(
-                    "state.rebuilt",
-                    json!({ "read_error": read_error, "from_previous_copy": from_previous_copy }),
-                );
-            }
-            TransitionLogEvent::BootstrapIntentReceived(operation_id, intent) => {
-                self.journal.record_event(
-                    "bootstrap.intent_recorded",
-                    json!({ "operation_id": operation_id, "intent": intent }),
-                );
-            }
-            TransitionLogEvent::EpochPending(epoch) => {
-                self.journal.record_event("bootstrap.started", json!({ "epoch": epoch }))
-            }
-            TransitionLogEvent::ManualBootstrapRecorded(epoch) => {
-                log::warn("bootstrap.manual", &[("start_seqno", &epoch.start_seqno), ("proof", &epoch.proof)]);
-                self.journal.record_event("bootstrap.manual", json!({ "epoch": epoch }));
-            }
-            TransitionLogEvent::EpochHistoryReplaced { own, adopted } => {
-                log::warn(
-                    "epoch_history.replaced",
-                    &[(
-                        "reason",
-                        &"this member was started manually and joined members with a different epoch history",
-                    )],
-                );
-                self.journal.record_event("epoch_history.replaced", json!({ "own": own, "adopted": adopted }));
-            }
+    fn start_coordinator(&self, members: Vec<Member>, is_retry: bool) -> Result<()> {
+        let recorder = self.incident_recorder;
+        self.spawn_task(move |config| {
+            let BootstrapExitReport { exit, message, vetoed } =
+                coordinator::run_auto_bootstrap(config, &members, is_retry, recorder)
+                    .unwrap_or_else(|e| BootstrapExitReport::failed(error_text(e)));
+            SupervisorEvent::AutoBootstrapFinished(AutoBootstrapResult { exit, message, vetoed })
+        })
+    }
+
+    fn start_failure_hooks(&self, reason: &str) -> Result<()> {
+        let Some(hooks) = self.config.hooks.clone() else { return Ok(()) };
+        let initiator = coordinator::auto_bootstrap_fence_owner(&self.local_member.name);
+        let payload = json!({ "cluster": self.config.cluster.name, "initiator": initiator, "result": reason });
+        spawn_thread(move || run_hooks(&hooks, OperatorHookKind::OnFailed, &payload, &mut || ()))
+    }
+
+    /// Kills SST processes left behind by an earlier `mariadbd`. They would block the next SST and may still be
+    /// writing.
+    pub(super) fn kill_orphaned_transfers(&self) {
+        let server = &self.config.mariadb;
+        let Some(killed) = processes::kill_orphaned_sst_processes(&server.defaults_file, &server.data_dir) else {
+            return;
+        };
+        if killed > 0 {
+            let reason = "the SST processes were killed because their mariadbd has exited";
+            log::warn("sst.orphaned", &[("processes", &killed), ("reason", &reason)]);
         }
-    }
-
-    fn log_donor_choice(&self, donors: &DonorSelection) {
-        let name_list = |names: &[String]| join_names(names.iter().map(String::as_str));
-        match donors {
-            DonorSelection::Any | DonorSelection::AllBlocked(_) => {}
-            DonorSelection::Preferred(names) => log::info("donor.preferred", &[("from", &name_list(names))]),
-            DonorSelection::Only(names) => log::warn("donor.chosen", &[("from", &name_list(names))]),
-            DonorSelection::AllMissingTables(lacking) => {
-                let describe =
-                    |(member, tables): &(String, Vec<String>)| format!("{member} is missing {}", tables.join(", "));
-                let reason = lacking.iter().map(describe).collect::<Vec<_>>().join("; ");
-                log::warn("donor.incomplete", &[("reason", &reason)]);
-                self.journal.record_event("donor.incomplete", json!({ "reason": reason }));
-            }
+        if let Err(e) = self.datadir.remove_sst_pid_files() {
+            log::error("sst.cleanup_failed", &[("reason", &error_text(e))]);
         }
     }
 }
 
-/// Logs a failure to persist state, for callers that must not block on it. The next start infers what was not saved.
-pub(super) fn log_persist_failure(e: anyhow::Error) {
-    log::error("state.save_failed", &[("reason", &format!("{e:#}"))]);
+/// Generates the ID and creation time for a new epoch.
+pub(super) fn new_epoch_stamp() -> Result<EpochStamp, String> {
+    Ok(EpochStamp { epoch_id: random_uuid().map_err(error_text)?, created_at: log::now_rfc3339() })
+}
+
+fn log_save_failure(error: anyhow::Error) {
+    log::error("state.save_failed", &[("reason", &error_text(error))]);
 }

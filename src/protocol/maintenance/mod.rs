@@ -164,6 +164,25 @@ impl ClusterMaintenance {
         )
     }
 
+    /// Returns the reason why maintenance mode or its cooldown blocks `action` on `member`, if it does. `gate` holds
+    /// that member's override and cooldown.
+    pub fn block_reason(
+        &self,
+        action: MaintenanceGatedAction,
+        member: &str,
+        gate: Option<&OverrideAndCooldownStatus>,
+    ) -> Option<BlockedByMaintenance> {
+        let initiator =
+            if action == MaintenanceGatedAction::Bootstrap { ActionInitiator::Automatic } else { initiator_for(gate) };
+        match (check_maintenance_allows_action(action, initiator, member, self), gate) {
+            (Err(reason), _) => Some(BlockedByMaintenance::Active(reason)),
+            (Ok(()), Some(gate)) if initiator == ActionInitiator::Automatic && gate.cooldown_polls_left > 0 => {
+                Some(BlockedByMaintenance::Cooldown(gate.cooldown_polls_left))
+            }
+            _ => None,
+        }
+    }
+
     fn active_for_any_member(&self) -> Option<ActiveMaintenanceReason> {
         self.reachable.iter().find_map(|name| self.active_for_member(name))
     }
@@ -195,7 +214,7 @@ pub fn check_maintenance_allows_start(
 ) -> Result<(), ActiveMaintenanceReason> {
     check_maintenance_allows_action(
         MaintenanceGatedAction::Start,
-        initiator_for(observation),
+        initiator_for(gate_status(observation)),
         &observation.member.name,
         maintenance,
     )
@@ -203,8 +222,8 @@ pub fn check_maintenance_allows_start(
 
 /// Returns `Operator` if the member has a maintenance override. An override covers only that member, so it must not be
 /// used to allow a cluster-wide bootstrap.
-fn initiator_for(observation: &Observation) -> ActionInitiator {
-    let has_override = gate_status(observation).is_some_and(|s| s.override_owner.is_some());
+fn initiator_for(gate: Option<&OverrideAndCooldownStatus>) -> ActionInitiator {
+    let has_override = gate.is_some_and(|s| s.override_owner.is_some());
     if has_override { ActionInitiator::Operator } else { ActionInitiator::Automatic }
 }
 
@@ -221,15 +240,7 @@ pub fn maintenance_block_reason(
     let maintenance = ClusterMaintenance::from_observations(
         std::iter::once(own).chain(others.iter().filter_map(PeerStatus::observation)),
     );
-    let initiator =
-        if action == MaintenanceGatedAction::Bootstrap { ActionInitiator::Automatic } else { initiator_for(own) };
-    match (check_maintenance_allows_action(action, initiator, &own.member.name, &maintenance), gate_status(own)) {
-        (Err(reason), _) => Some(BlockedByMaintenance::Active(reason)),
-        (Ok(()), Some(gate)) if initiator == ActionInitiator::Automatic && gate.cooldown_polls_left > 0 => {
-            Some(BlockedByMaintenance::Cooldown(gate.cooldown_polls_left))
-        }
-        _ => None,
-    }
+    maintenance.block_reason(action, &own.member.name, gate_status(own))
 }
 
 /// Returns a copy of `observation` with maintenance mode off, to predict what the member would do without it.

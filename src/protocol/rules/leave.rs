@@ -23,7 +23,7 @@
 //! member is not in a primary component, in maintenance mode, and in a split brain, where one side has to be stopped.
 //!
 //! A joiner serves no clients, and may leave if the supervisor can make it [leave
-//! gracefully](crate::supervisor::running::joiner_leave), or if the others keep quorum without its vote.
+//! gracefully](crate::supervisor::stopping::joiner_leave), or if the others keep quorum without its vote.
 //!
 //! If the instance is being deleted, a member of the primary component also needs one serving peer. Outside a primary
 //! component, in maintenance mode and in a possible split brain, its data must instead pass the [join
@@ -53,7 +53,7 @@ use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::format::format_names;
 use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
-use crate::supervisor::running::joiner_leave::is_every_vote_needed;
+use crate::supervisor::stopping::joiner_leave::is_every_vote_needed;
 use crate::types::cluster_topology::Member;
 use crate::types::observation::{Observation, PeerStatus, PollResult, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;

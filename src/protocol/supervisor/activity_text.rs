@@ -1,17 +1,16 @@
 //! The supervisor's current activity, and the text that it publishes for it as `detail` in its status.
 
 use std::fmt;
-use std::time::Duration;
 
+use super::backoff::LOCAL_FAILURE_RETRY_DELAY;
 use super::running::startup_watchdog::TransferPhase;
-use super::stopped::LOCAL_FAILURE_RETRY_DELAY;
 use super::transitions::stop::StopReason;
 use crate::types::observation::StartMode;
 
 /// The supervisor's current activity, for its status message. Waits that result from a start decision are described by
 /// that decision instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SupervisorActivity {
+pub(super) enum SupervisorActivity {
     PreparingDatadir,
     RecoveringPosition,
     PollingPeers,
@@ -21,17 +20,15 @@ pub enum SupervisorActivity {
     Retrying(String),
     /// The member cannot join because quarantining its data directory failed with this error.
     QuarantineFailed(String),
-    /// Aborting an outgoing state transfer that has sent nothing for this long.
-    AbortingStalledDonation(Duration),
     Fenced {
         owner: String,
         remaining_secs: u64,
         reason: String,
     },
-    Running(ServerActivity),
     /// Giving clients a moment to move to another member before `mariadbd` stops. Holds the reason for the stop.
     DrainingClients(String),
     Stopping(StopReason),
+    FlushingBeforeExit,
 }
 
 impl fmt::Display for SupervisorActivity {
@@ -47,17 +44,14 @@ impl fmt::Display for SupervisorActivity {
             SupervisorActivity::Retrying(reason) => {
                 write!(f, "{reason}; retrying every {} s", LOCAL_FAILURE_RETRY_DELAY.as_secs())
             }
-            SupervisorActivity::AbortingStalledDonation(elapsed) => {
-                write!(f, "the state transfer has sent no data for {} s; the joiner is gone or hung", elapsed.as_secs())
-            }
             SupervisorActivity::Fenced { owner, remaining_secs, reason } => {
                 write!(f, "fenced by {owner} for at most {remaining_secs} s more: {reason}")
             }
-            SupervisorActivity::Running(running) => running.fmt(f),
             SupervisorActivity::DrainingClients(reason) => {
                 write!(f, "leaving ({reason}): draining client connections")
             }
             SupervisorActivity::Stopping(reason) => write!(f, "stopping mariadbd: {reason}"),
+            SupervisorActivity::FlushingBeforeExit => f.write_str("flushing the SST data to disk before exiting"),
         }
     }
 }

@@ -11,6 +11,11 @@ pub const QUARANTINE_PREFIX: &str = "quarantined-";
 /// Name prefix of a data directory that an operator abandoned.
 pub const ABANDONED_PREFIX: &str = "abandoned-";
 
+/// Returns the suffix for a data directory that is moved away at `time`, which is in RFC 3339 format.
+pub fn timestamped_dir_suffix(prefix: &str, time: &str) -> String {
+    format!("{prefix}{}", time.replace([':', '.'], "-"))
+}
+
 /// The result of reading and parsing a file that may not exist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", content = "content", rename_all = "snake_case")]

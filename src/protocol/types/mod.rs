@@ -1,6 +1,7 @@
 //! Data types shared by the rules, the supervisor, the coordinator and the agent API.
 //!
 //! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`].
+//! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process_and_crashes`],
 //!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`forecast_measurements`], [`journal_stats`] and
@@ -10,6 +11,7 @@ pub mod arbitrator;
 pub mod auto_recovery_property;
 pub mod cluster_topology;
 pub mod consistency;
+pub mod control;
 pub mod datadir;
 pub mod disk_usage;
 pub mod epoch;

@@ -55,6 +55,8 @@ pub struct OutgoingTransferSample {
 pub struct DonorWatchdog {
     last_sample: OutgoingTransferSample,
     last_progress_at: Option<Instant>,
+    /// Estimated size of the SST; `None` until it has been measured.
+    pub total_bytes: Option<u64>,
 }
 
 impl DonorWatchdog {

@@ -3,13 +3,19 @@
 
 use std::time::{Duration, Instant};
 
+use galera::gvwstate::SavedView;
 use galera::position::Position;
 use galera::wsrep::{WsrepClusterStatus, WsrepStatus};
+use serde_json::json;
 
-use super::poll_timer::RecurringTaskTimer;
-use super::{RunningCommand, RunningLogEvent};
-use crate::state::MemberState;
+use crate::log_event::LogEvent;
+use crate::state::{MemberState, SyncedMemberSnapshot};
 use crate::supervisor::activity_text::PendingPostSyncStep;
+use crate::supervisor::command::{AfterEffects, AfterInspection, SupervisorCommand};
+use crate::supervisor::event::{LocalSnapshot, PrimaryOriginFindings};
+use crate::supervisor::task_timer::RecurringTaskTimer;
+use crate::supervisor::transitions::synced::ManualBootstrapEvidence;
+use crate::supervisor::{Supervisor, SupervisorStage};
 
 /// Interval for resolving the epoch history again in an unchanged view, in case a peer's agent was down.
 const ORIGIN_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -23,7 +29,7 @@ const POSITION_SAVE_INTERVAL: Duration = Duration::from_secs(10);
 const COMMIT_DURABILITY_DELAY: Duration = Duration::from_secs(4);
 
 /// The result of one of the steps that follow Synced.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PostSyncResult {
     /// The component's epoch history was resolved and persisted.
     OriginRecorded {
@@ -55,7 +61,7 @@ enum PostSyncStep {
 
 /// Tracks the steps that follow Synced for one `mariadbd` process, and samples its durable position.
 #[derive(Debug, Clone)]
-pub struct PostSyncTracker {
+pub(crate) struct PostSyncTracker {
     /// The member's position when it was last seen non-primary. Cleared once the next primary view is recorded.
     pub last_non_primary_position: Option<Position>,
     /// The `wsrep_cluster_conf_id` of the last recorded view, and the time at which to check it again.
@@ -81,13 +87,8 @@ impl PostSyncTracker {
         }
     }
 
-    /// Returns the commands that are due after an SQL probe: resolve the epoch history, persist the durable position.
-    pub(super) fn on_sql_probe(
-        &mut self,
-        wsrep: &WsrepStatus,
-        member_state: &MemberState,
-        now: Instant,
-    ) -> Vec<RunningCommand> {
+    /// Returns the command to resolve the component's epoch history, if that is due.
+    pub(super) fn on_sql_probe(&mut self, wsrep: &WsrepStatus, now: Instant) -> Option<SupervisorCommand> {
         if wsrep.cluster_status == WsrepClusterStatus::NonPrimary {
             self.last_non_primary_position = wsrep.position();
         }
@@ -96,23 +97,19 @@ impl PostSyncTracker {
         let backing_off = self.last_failure.as_ref().is_some_and(|(_, retry_at)| now < *retry_at);
         let should_resolve =
             wsrep.is_synced() && !done && !backing_off && self.origin_timer.start_if_due(now, Duration::ZERO);
-        // Save positions only in a recorded view. Otherwise new commits could be attributed to the previous epoch.
-        let durable = self.take_durable_position(valid_until.and(wsrep.position()), member_state, now);
-        should_resolve
-            .then_some(RunningCommand::ResolveOrigin)
-            .into_iter()
-            .chain(durable.map(RunningCommand::SaveDurablePosition))
-            .collect()
+        should_resolve.then(|| SupervisorCommand::ResolveOrigin(Box::new(wsrep.clone())))
     }
 
     /// Periodically returns a position to persist as durable. It was sampled several seconds ago, because the current
     /// position may not be on disk yet.
-    fn take_durable_position(
+    pub(super) fn take_durable_position(
         &mut self,
-        current: Option<Position>,
+        wsrep: &WsrepStatus,
         member_state: &MemberState,
         now: Instant,
     ) -> Option<Position> {
+        // Save positions only in a recorded view. Otherwise new commits could be attributed to the previous epoch.
+        let current = self.recorded_view.filter(|(view, _)| *view == wsrep.cluster_conf_id).and(wsrep.position());
         let delay =
             if member_state.data.durable_position.is_none() { COMMIT_DURABILITY_DELAY } else { POSITION_SAVE_INTERVAL };
         let old = self.sampled_position.take_if(|(_, at)| now >= *at + delay);
@@ -120,25 +117,33 @@ impl PostSyncTracker {
         current.and(old).map(|(sampled, _)| sampled)
     }
 
-    pub(super) fn on_result(&mut self, result: PostSyncResult, synced: bool, now: Instant) -> Vec<RunningCommand> {
+    /// Advances to the next step. `synced` is the last wsrep status, if it shows the member as Synced.
+    fn on_result(
+        &mut self,
+        result: PostSyncResult,
+        synced: Option<&WsrepStatus>,
+        now: Instant,
+    ) -> Vec<SupervisorCommand> {
         if !matches!(result, PostSyncResult::Seeded(_) | PostSyncResult::Upgraded(_)) {
             self.origin_timer.finish();
         }
         match result {
-            PostSyncResult::OriginRecorded { conf_id, complete } => self.on_origin_recorded(conf_id, complete, now),
+            PostSyncResult::OriginRecorded { conf_id, complete } => {
+                self.on_origin_recorded(conf_id, complete, synced, now)
+            }
             PostSyncResult::ViewOutdated => Vec::new(),
             PostSyncResult::OriginFailed(reason) => self.on_failure(reason, now),
             PostSyncResult::Seeded(Ok(changed)) => {
                 (self.step, self.last_failure) = (PostSyncStep::Seeded, None);
-                if synced {
-                    return [RunningCommand::Log(RunningLogEvent::Synced(changed))]
+                if let Some(wsrep) = synced {
+                    return [synced_event(wsrep, &changed).into()]
                         .into_iter()
                         .chain(self.start_upgrade_if_due(now))
                         .collect();
                 }
                 // Forget the view, so that the log event and the upgrade follow when the member is Synced again.
                 self.recorded_view = None;
-                vec![RunningCommand::Log(RunningLogEvent::Seeded(changed))]
+                vec![LogEvent::info("seeded", &[("seeded", &changed.join(", "))]).into()]
             }
             PostSyncResult::Seeded(Err(reason)) => {
                 self.step = PostSyncStep::NotStarted;
@@ -151,12 +156,18 @@ impl PostSyncTracker {
             PostSyncResult::Upgraded(Err(reason)) => {
                 self.step =
                     PostSyncStep::UpgradeFailed { reason: reason.clone(), retry_at: now + ORIGIN_RECHECK_INTERVAL };
-                vec![RunningCommand::Log(RunningLogEvent::UpgradeFailed(reason))]
+                vec![LogEvent::error("upgrade.failed", &[("reason", &reason)]).into()]
             }
         }
     }
 
-    fn on_origin_recorded(&mut self, conf_id: Option<u64>, complete: bool, now: Instant) -> Vec<RunningCommand> {
+    fn on_origin_recorded(
+        &mut self,
+        conf_id: Option<u64>,
+        complete: bool,
+        synced: Option<&WsrepStatus>,
+        now: Instant,
+    ) -> Vec<SupervisorCommand> {
         let is_new_view = self.recorded_view.is_none_or(|(view, _)| view != conf_id);
         self.recorded_view =
             Some((conf_id, now + if complete { ORIGIN_RECHECK_INTERVAL } else { INCOMPLETE_ORIGIN_RECHECK_INTERVAL }));
@@ -165,36 +176,33 @@ impl PostSyncTracker {
             // Seed only after the epoch history is recorded, because joiners wait for the history and not for users.
             PostSyncStep::NotStarted => {
                 self.step = PostSyncStep::Seeding;
-                vec![RunningCommand::SeedDatabases]
+                vec![SupervisorCommand::SeedDatabases]
             }
             PostSyncStep::Seeding => Vec::new(),
             _ => {
                 self.last_failure = None;
-                is_new_view
-                    .then(|| RunningCommand::Log(RunningLogEvent::Synced(Vec::new())))
-                    .into_iter()
-                    .chain(self.start_upgrade_if_due(now))
-                    .collect()
+                let log = synced.filter(|_| is_new_view).map(|wsrep| synced_event(wsrep, &[]).into());
+                log.into_iter().chain(self.start_upgrade_if_due(now)).collect()
             }
         }
     }
 
-    fn start_upgrade_if_due(&mut self, now: Instant) -> Option<RunningCommand> {
+    fn start_upgrade_if_due(&mut self, now: Instant) -> Option<SupervisorCommand> {
         let due = self.step == PostSyncStep::Seeded
             || matches!(self.step, PostSyncStep::UpgradeFailed { retry_at, .. } if now >= retry_at);
         due.then(|| {
             self.step = PostSyncStep::Upgrading;
-            RunningCommand::UpgradeSystemTables
+            SupervisorCommand::UpgradeSystemTables
         })
     }
 
     /// Schedules a retry, and returns a log command unless the error repeats the last one.
-    fn on_failure(&mut self, reason: String, now: Instant) -> Vec<RunningCommand> {
+    fn on_failure(&mut self, reason: String, now: Instant) -> Vec<SupervisorCommand> {
         let before = self.last_failure.replace((reason.clone(), now + RETRY_DELAY));
         if before.is_some_and(|(logged, _)| logged == reason) {
             Vec::new()
         } else {
-            vec![RunningCommand::Log(RunningLogEvent::PostSyncFailed(reason))]
+            vec![LogEvent::error("post_sync.failed", &[("reason", &reason)]).into()]
         }
     }
 
@@ -208,5 +216,73 @@ impl PostSyncTracker {
             PostSyncStep::Seeded | PostSyncStep::Upgrading => failed.or(Some(PendingPostSyncStep::UpgradeSystemTables)),
             PostSyncStep::UpgradeFailed { reason, .. } => Some(PendingPostSyncStep::Failed(reason.clone())),
         }
+    }
+}
+
+/// `seeded` lists the databases and users that had to be created or changed.
+fn synced_event(wsrep: &WsrepStatus, seeded: &[String]) -> LogEvent {
+    LogEvent::info("synced", &[("size", &wsrep.cluster_size), ("seeded", &seeded.join(", "))])
+        .with_journal(json!({ "position": wsrep.position(), "size": wsrep.cluster_size, "seeded": seeded }))
+}
+
+impl Supervisor {
+    pub(crate) fn on_origin_resolved(&mut self, findings: Box<PrimaryOriginFindings>) {
+        if self.running_server().is_some_and(|server| server.last_wsrep().is_some_and(WsrepStatus::is_synced)) {
+            self.reload_state_if_unreadable();
+        }
+        self.inspect(AfterInspection::RecordOrigin(findings));
+    }
+
+    /// Persists the component's epoch history and members, if the member is still Synced in the same view.
+    pub(crate) fn record_origin(&mut self, findings: PrimaryOriginFindings, local: &LocalSnapshot) {
+        let Some(server) = self.running_server() else { return };
+        let synced = server.last_wsrep().filter(|wsrep| wsrep.is_synced());
+        let Some((wsrep, position)) = synced.zip(synced.and_then(WsrepStatus::position)) else {
+            return self.on_post_sync_result(PostSyncResult::ViewOutdated);
+        };
+        let mut effects = self.transitions().rebuild_state_if_unreadable();
+        if local.saved_view().map(SavedView::id) != findings.view {
+            return self.apply(effects, AfterEffects::FinishPostSyncStep(PostSyncResult::ViewOutdated));
+        }
+        // The findings are incomplete, and must be collected again, in two cases. A joiner becomes Synced without a
+        // view change, and may then acknowledge commits without the others knowing that it can. And the applied
+        // position is unknown while a DDL statement is running.
+        let complete = findings.apply_checkpoint.is_some()
+            && usize::try_from(wsrep.data_member_count()).is_ok_and(|size| findings.members.len() >= size);
+        let snapshot = SyncedMemberSnapshot {
+            position,
+            sst: self.logged_sst(local),
+            apply_checkpoint: findings.apply_checkpoint,
+            view: local.saved_view().cloned(),
+            gcomm_uuid: wsrep.gcomm_uuid,
+            pid: Some(server.process.pid),
+            members: findings.members,
+            configured_members: self.settings.cluster.members.clone(),
+            datadir_identity: findings.datadir_identity,
+        };
+        let start_position = findings.process.as_ref().and_then(|process| process.start_position);
+        let evidence = ManualBootstrapEvidence {
+            logged_position: findings.logged_bootstrap_position,
+            fallback_positions: [server.post_sync.last_non_primary_position, start_position],
+            group_name: findings.process.map(|process| process.group_name),
+        };
+        let (transitions, stamp) = (self.transitions().after(&effects), findings.epoch_stamp);
+        let result = match transitions.on_synced(&findings.origin, &evidence, wsrep.cluster_size, snapshot, stamp) {
+            Ok(writes) => {
+                effects.extend(writes);
+                PostSyncResult::OriginRecorded { conf_id: findings.conf_id, complete }
+            }
+            Err(reason) => PostSyncResult::OriginFailed(reason.to_string()),
+        };
+        self.apply(effects, AfterEffects::FinishPostSyncStep(result));
+    }
+
+    pub(crate) fn on_post_sync_result(&mut self, result: PostSyncResult) {
+        let SupervisorStage::Running(server) = &mut self.stage else { return };
+        if matches!(result, PostSyncResult::OriginRecorded { .. }) {
+            server.pc_recovery_baseline = None;
+        }
+        let synced = server.last_wsrep.as_ref().filter(|wsrep| wsrep.is_synced());
+        self.commands.extend(server.post_sync.on_result(result, synced, self.now));
     }
 }

@@ -4,13 +4,13 @@
 use std::time::{Duration, Instant};
 
 use galera::log_markers::{
-    find_fatal_gcomm_error, find_quorum_failure, find_restart_required_error, is_in_primary_component, was_ever_primary,
+    find_fatal_gcomm_error, find_quorum_failure, find_restart_required_error, is_in_primary_component,
 };
-use galera::wsrep::{WsrepLocalState, WsrepStatus};
+use galera::wsrep::WsrepStatus;
 
+use super::RunningServer;
 use super::donor_watchdog::is_donor_without_transfer;
 use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupTimeouts};
-use super::{RunningContext, RunningState};
 use crate::rules::health::write_impairment;
 use crate::rules::leave::is_primary_with_complete_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
@@ -28,25 +28,24 @@ const DONOR_WITHOUT_TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// poll can miss an answer from a member of a view that is about to become primary.
 const MAX_BLOCKED_PC_RECOVERY_POLLS: u32 = 3;
 
-impl RunningState {
-    /// Returns a reason to abort this `mariadbd`, based on local evidence only. `log` returns the error log lines of
+impl RunningServer {
+    /// Returns a reason to abort this `mariadbd`, based on local evidence only. `log` holds the error log lines of
     /// this process.
-    pub fn abort_reason(
+    pub(super) fn abort_reason(
         &self,
-        log: impl FnOnce() -> String,
-        context: &RunningContext,
+        log: &str,
+        timeouts: StartupTimeouts,
+        fenced: bool,
         now: Instant,
     ) -> Option<StartupAbortReason> {
-        let log = || if self.start_mode == StartMode::Adopted { String::new() } else { log() };
+        let log = if self.process.start_mode == StartMode::Adopted { "" } else { log };
         if self.isolated_for_shutdown {
             return Some(StartupAbortReason::IsolatedForShutdown);
         }
         if let Some(since) = self.disconnected_since {
             // Do not wait for the timeout if Galera logged a fatal error, for example at the end of a failed transfer.
-            let logged_fatal =
-                |log: String| find_fatal_gcomm_error(&log).or(find_restart_required_error(&log)).is_some();
-            return (now > since + DISCONNECTED_TIMEOUT || logged_fatal(log()))
-                .then_some(StartupAbortReason::Disconnected);
+            let logged_fatal = find_fatal_gcomm_error(log).or(find_restart_required_error(log)).is_some();
+            return (now > since + DISCONNECTED_TIMEOUT || logged_fatal).then_some(StartupAbortReason::Disconnected);
         }
         if !self.is_starting() {
             let is_overdue = |since: &Instant| now > *since + DONOR_WITHOUT_TRANSFER_TIMEOUT;
@@ -55,36 +54,30 @@ impl RunningState {
                 .filter(is_overdue)
                 .map(|_| StartupAbortReason::DonorWithoutTransfer);
         }
-        if let Some(line) = find_restart_required_error(&log()) {
+        if let Some(line) = find_restart_required_error(log) {
             return Some(StartupAbortReason::FatalLogLine(line.to_owned()));
         }
         // During a joint bootstrap the coordinator owns the timeout, because a member may need a long InnoDB recovery.
-        let coordinated = self.start_mode.starts_from_saved_view() && context.operation_id.is_some();
-        let timeouts = if coordinated {
-            StartupTimeouts { pc_recovery: context.timeouts.stall, ..context.timeouts }
-        } else {
-            context.timeouts
-        };
-        self.startup_watchdog.abort_reason(self.start_mode, timeouts, now)
+        let coordinated = self.process.start_mode.starts_from_saved_view() && fenced;
+        let timeouts = if coordinated { StartupTimeouts { pc_recovery: timeouts.stall, ..timeouts } } else { timeouts };
+        self.startup_watchdog.abort_reason(self.process.start_mode, timeouts, now)
     }
 
-    /// Tracks for how long this member has been a donor without a transfer. `disk` is called only on a donor.
-    pub fn record_donor_sample(&mut self, has_sst_script: bool, disk: impl FnOnce() -> DatadirState, now: Instant) {
-        let donor = self.last_wsrep().filter(|wsrep| wsrep.local_state == WsrepLocalState::Donor);
-        let is_stuck = donor.is_some_and(|wsrep| is_donor_without_transfer(wsrep, has_sst_script, &disk()));
+    /// Tracks for how long this member has been a donor without a transfer.
+    pub(super) fn record_donor_sample(&mut self, has_sst_script: bool, disk: &DatadirState, now: Instant) {
+        let is_stuck = self.last_wsrep().is_some_and(|wsrep| is_donor_without_transfer(wsrep, has_sst_script, disk));
         self.donor_without_transfer_since = is_stuck.then(|| self.donor_without_transfer_since.unwrap_or(now));
     }
 
-    /// Returns whether this process has never been in a primary component. A missing or corrupt `gvwstate.dat`
-    /// (`has_saved_view` is false) does not prove that, so the process's error log is checked too.
-    pub fn was_never_primary(&self, has_saved_view: bool, log: impl FnOnce() -> String) -> bool {
-        !has_saved_view && !self.sql_was_open && !was_ever_primary(&log())
-    }
-
     /// Passes a peer poll to the startup watchdog: whether the join target still exists, and whether donors are busy.
-    pub fn update_watchdog_from_peers(&mut self, peers: &[PeerStatus], member_state: &MemberState, now: Instant) {
+    pub(super) fn update_watchdog_from_peers(
+        &mut self,
+        peers: &[PeerStatus],
+        member_state: &MemberState,
+        now: Instant,
+    ) {
         let reachable = || peers.iter().filter_map(PeerStatus::observation);
-        if self.start_mode == StartMode::Join {
+        if self.process.start_mode == StartMode::Join {
             self.startup_watchdog.record_join_target(join_target_status(peers, member_state), now);
         }
         let children = || reachable().filter_map(|observation| observation.supervisor.status()?.child.as_ref());
@@ -106,7 +99,7 @@ impl RunningState {
     /// If Galera logged a quorum failure and no primary member has data, the process would wait forever or take its
     /// state from the first outdated member to arrive. An unfenced member is also aborted if its PC recovery cannot
     /// complete.
-    pub fn abort_reason_from_peers(
+    pub(super) fn abort_reason_from_peers(
         &mut self,
         own: &Observation,
         peers: &[PeerStatus],
@@ -118,7 +111,7 @@ impl RunningState {
             return None;
         }
         let in_pc_recovery =
-            self.start_mode.starts_from_saved_view() && !fenced && is_in_primary_component(log) != Some(true);
+            self.process.start_mode.starts_from_saved_view() && !fenced && is_in_primary_component(log) != Some(true);
         let blocked = pc_recovery_abort_reason(own, peers).filter(|_| in_pc_recovery);
         self.blocked_pc_recovery_polls = blocked.as_ref().map_or(0, |_| self.blocked_pc_recovery_polls + 1);
         let logged_fatal = find_quorum_failure(log).map(|line| StartupAbortReason::FatalLogLine(line.to_owned()));

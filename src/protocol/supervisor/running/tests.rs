@@ -1,19 +1,22 @@
-//! Tests for the state machine of a running `mariadbd`: the commands that follow each event, and their timing.
+//! Tests for the timers and watchdogs of a running `mariadbd`.
 
 use galera::log_markers::StateTransferKind;
 use galera::table_test::check_all_rows;
+use galera::uuid::Uuid;
 
-use super::RunningCommand::*;
-use super::RunningEvent::{EpochCommitted, PcBootstrapReturned, PeersPolled, PromotionRequested, SqlProbed, Tick};
-use super::shutdown_watchdog::KillReason;
+use super::post_sync::PostSyncResult;
 use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupSample, TransferPhase};
 use super::*;
 use crate::fixtures::{
-    OPERATION_ID, down_member, epoch_history, instant_at_secs, non_primary_member, pending_epoch, position_at,
-    primary_member, reachable, running, saved_view, state_with_epochs, unreachable_peer,
+    down_member, epoch_history, instant_at_secs, non_primary_member, pending_epoch, position_at, primary_member,
+    reachable, running, saved_view, state_with_epochs, unreachable_peer,
 };
-use crate::state::{BootstrapProgress, PendingJoin};
+use crate::state::{BootstrapProgress, MemberState, PendingJoin};
 use crate::supervisor::activity_text::PendingPostSyncStep;
+use crate::supervisor::event::SupervisorEvent::Tick;
+use crate::supervisor::event::{ServerEvent, SupervisorEvent};
+use crate::supervisor::stopping::shutdown_watchdog::KillReason;
+use crate::supervisor::tests::{PID, TIMEOUTS, TestExecutor, command_name, server_event, sql_probe};
 use crate::supervisor::transitions::stop::StopReason;
 use crate::types::datadir::FileState;
 use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, JointBootstrap, PcRecovery};
@@ -21,60 +24,70 @@ use crate::types::observation::{
     Observation, SstProgress, SupervisedServerStatus, SupervisorPollResult, TransferStall,
 };
 
-const TIMEOUTS: StartupTimeouts =
-    StartupTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
-
 /// Returns the first second at which `predicate` holds.
 fn first_second_when(predicate: impl Fn(Instant) -> bool) -> Option<u32> {
     (0..700).find(|n| predicate(instant_at_secs(*n)))
 }
 
-fn run_context(member_state: &MemberState, fenced: bool) -> RunningContext<'_> {
-    RunningContext { member_state, operation_id: fenced.then_some(OPERATION_ID), timeouts: TIMEOUTS }
+/// Returns a supervisor whose server received `events` at second 0.
+fn vm_after(mode: StartMode, events: impl IntoIterator<Item = SupervisorEvent>) -> TestExecutor {
+    let mut vm = TestExecutor::new(|_| ());
+    vm.supervisor.enter_running_stage(RunningServer::new(PID, mode, instant_at_secs(0)));
+    events.into_iter().for_each(|event| drop(vm.send(event)));
+    vm
 }
 
-/// Returns the state of a process that received `events` at second 0.
-fn state_after(mode: StartMode, events: &[RunningEvent]) -> RunningState {
-    let mut server = RunningState::new(mode, instant_at_secs(0));
-    for event in events {
-        server.on_event(event.clone(), &run_context(&MemberState::default(), true), instant_at_secs(0));
-    }
-    server
+fn state_after(mode: StartMode, events: impl IntoIterator<Item = SupervisorEvent>) -> RunningServer {
+    let SupervisorStage::Running(server) = vm_after(mode, events).supervisor.stage else { panic!("not running") };
+    *server
 }
 
-fn probe_event(status: WsrepClusterStatus, state: WsrepLocalState) -> RunningEvent {
-    SqlProbed(true, primary_member(0, 9, &[0, 1]).with_wsrep_state(status, state).wsrep.map(Box::new))
+/// Returns the names of the commands for `event`, without executing them.
+fn commands_for(vm: &mut TestExecutor, event: SupervisorEvent, now: impl Into<f64>) -> Vec<String> {
+    vm.supervisor.handle(event, instant_at_secs(now)).iter().map(command_name).collect()
 }
 
-fn synced_probe_in_view(view: u64, seqno: u64) -> RunningEvent {
-    SqlProbed(
+fn sql_probed(is_open: bool, wsrep: Option<Box<WsrepStatus>>) -> SupervisorEvent {
+    server_event(ServerEvent::SqlProbed(sql_probe(is_open), wsrep))
+}
+
+fn finished(result: PostSyncResult) -> SupervisorEvent {
+    server_event(ServerEvent::PostSyncFinished(result))
+}
+
+fn probe_event(status: WsrepClusterStatus, state: WsrepLocalState) -> SupervisorEvent {
+    sql_probed(true, primary_member(0, 9, &[0, 1]).with_wsrep_state(status, state).wsrep.map(Box::new))
+}
+
+fn synced_probe_in_view(view: u64, seqno: u64) -> SupervisorEvent {
+    sql_probed(
         true,
         primary_member(0, seqno, &[0, 1]).with_wsrep(|w| w.cluster_conf_id = Some(view)).wsrep.map(Box::new),
     )
 }
 
-fn synced_probe() -> RunningEvent {
+fn synced_probe() -> SupervisorEvent {
     synced_probe_in_view(3, 9)
 }
 
-fn joining_probe() -> RunningEvent {
+fn joining_probe() -> SupervisorEvent {
     probe_event(WsrepClusterStatus::Primary, WsrepLocalState::Joining)
 }
 
-fn non_primary_probe() -> RunningEvent {
+fn non_primary_probe() -> SupervisorEvent {
     probe_event(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized)
 }
 
-fn disconnected_probe() -> RunningEvent {
+fn disconnected_probe() -> SupervisorEvent {
     probe_event(WsrepClusterStatus::Disconnected, WsrepLocalState::Initialized)
 }
 
-fn inconsistent_probe() -> RunningEvent {
+fn inconsistent_probe() -> SupervisorEvent {
     probe_event(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent)
 }
 
-fn origin_recorded(view: u64, complete: bool) -> RunningEvent {
-    RunningEvent::PostSyncFinished(PostSyncResult::OriginRecorded { conf_id: Some(view), complete })
+fn origin_recorded(view: u64, complete: bool) -> SupervisorEvent {
+    finished(PostSyncResult::OriginRecorded { conf_id: Some(view), complete })
 }
 
 fn joining_state() -> MemberState {
@@ -90,181 +103,109 @@ fn pending_epoch_state() -> MemberState {
     member_state
 }
 
-/// Removes the commands that any tick or probe can produce.
-fn without_routine_commands(mut commands: Vec<RunningCommand>) -> Vec<RunningCommand> {
-    commands.retain(|command| {
-        !matches!(
-            command,
-            ProbeSql | PollPeers | CheckProgress | SaveView | SaveDurablePosition(_) | ResetFailureCounts
-        )
-    });
-    commands.retain(|command| !matches!(command, Log(RunningLogEvent::SqlOpen | RunningLogEvent::ViewChanged)));
+/// Removes the commands that any probe can produce.
+fn without_routine_commands(mut commands: Vec<String>) -> Vec<String> {
+    commands.retain(|name| !["Apply", "SaveView", "sql.open", "view.changed"].contains(&name.as_str()));
     commands
 }
 
 #[test]
 fn polling_is_fast_after_a_change_and_never_overlaps() {
-    let (mut server, member_state) = (state_after(Join, &[]), MemberState::default());
+    let mut vm = vm_after(Join, []);
     for (now, event, commands, due, case) in [
-        (0.0, Tick, vec![ProbeSql, PollPeers], 1.0, "first polls start immediately"),
-        (0.1, SqlProbed(false, None), vec![], 0.25, "fast polling after a start"),
-        (0.25, Tick, vec![ProbeSql], 1.0, "second probe"),
-        (1.0, Tick, vec![CheckProgress], 2.0, "hung polls are not repeated and block nothing"),
-        (1.5, PeersPolled, vec![], 1.0, "the interval counts from the start of the poll"),
-        (10.0, SqlProbed(false, None), vec![], 0.5, "overdue"),
-        (10.0, Tick, vec![ProbeSql, PollPeers, CheckProgress], 11.0, "all timers are due"),
-        (
-            10.1,
-            SqlProbed(true, None),
-            vec![Log(RunningLogEvent::SqlOpen)],
-            11.0,
-            "normal interval long after the start",
-        ),
-        (10.5, non_primary_probe(), vec![Log(RunningLogEvent::ViewChanged), SaveView], 11.0, "first view"),
-        (11.0, Tick, vec![ProbeSql, CheckProgress], 12.0, "the others have not answered"),
-        (11.1, non_primary_probe(), vec![], 11.25, "fast polling after a view change"),
-        (
-            11.5,
-            synced_probe(),
-            vec![Log(RunningLogEvent::ViewChanged), SaveView, ResetFailureCounts, ResolveOrigin],
-            11.25,
-            "the view is saved first",
-        ),
-        (12.0, Tick, vec![ProbeSql, CheckProgress], 13.0, "no peer polls while Synced"),
-        (12.1, synced_probe(), vec![ResetFailureCounts], 13.0, "normal interval while Synced"),
+        (0.0, Tick, "ProbeSql PollPeers", 1.0, "first polls start immediately"),
+        (0.1, sql_probed(false, None), "", 0.25, "fast polling after a start"),
+        (0.25, Tick, "ProbeSql", 1.0, "second probe"),
+        (1.0, Tick, "LoadMaintenance SampleServer", 2.0, "hung polls are not repeated and block nothing"),
+        (1.5, SupervisorEvent::PeersPolled(vec![]), "ObserveSelf", 1.0, "the interval counts from the poll's start"),
+        (10.0, sql_probed(false, None), "", 0.5, "overdue"),
+        (10.0, Tick, "ProbeSql PollPeers LoadMaintenance SampleServer", 11.0, "all timers are due"),
+        (10.1, sql_probed(true, None), "sql.open", 11.0, "normal interval long after the start"),
+        (10.5, non_primary_probe(), "view.changed SaveView", 11.0, "first view"),
+        (11.0, Tick, "ProbeSql", 12.0, "the others have not answered"),
+        (11.1, non_primary_probe(), "", 11.25, "fast polling after a view change"),
+        (11.5, synced_probe(), "view.changed SaveView ResolveOrigin", 11.25, "the view is saved first"),
+        (12.0, Tick, "ProbeSql LoadMaintenance", 13.0, "no peer polls while Synced"),
+        (12.1, synced_probe(), "", 13.0, "normal interval while Synced"),
     ] {
-        assert_eq!(
-            (server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)), server.next_wakeup()),
-            (commands, instant_at_secs(due)),
-            "{case}"
-        );
+        assert_eq!(commands_for(&mut vm, event, now).join(" "), commands, "{case}");
+        assert_eq!(vm.supervisor.next_wakeup(), instant_at_secs(due), "{case}");
     }
-    assert_eq!(server.view_age_secs(instant_at_secs(20)), Some(8));
+    vm.at(20).tick();
+    assert_eq!(vm.supervisor.status().view_age_secs, Some(8));
 }
 
 #[test]
 fn transfer_is_checked_rapidly_until_its_kind_is_known() {
-    check_all_rows(
-        [(None, None, 2.0), (Some(0), None, 1.25), (Some(0), Some(StateTransferKind::Sst), 2.0)],
-        |(received_bytes, transfer_kind, due)| {
-            let mut server = state_after(Join, &[]);
-            server.startup_watchdog.record_sample(
-                StartupSample { received_bytes, transfer_kind, ..StartupSample::default() },
-                instant_at_secs(0),
-            );
-            server.on_event(Tick, &run_context(&joining_state(), false), instant_at_secs(1));
-            assert_eq!(server.next_wakeup(), instant_at_secs(due), "{received_bytes:?} {transfer_kind:?}");
-        },
-    );
+    let rows = [(None, "", 3.0), (Some(0), "", 2.25), (Some(0), "Proceeding with SST", 3.0)];
+    check_all_rows(rows, |(received_bytes, log, due)| {
+        let mut vm = vm_after(Join, []);
+        (vm.sample.received_bytes, vm.sample.local.error_log) = (received_bytes, log.into());
+        vm.at(1).tick();
+        vm.at(2).tick();
+        assert_eq!(vm.supervisor.next_wakeup(), instant_at_secs(due), "{received_bytes:?} {log}");
+    });
 }
 
 #[test]
 fn peers_are_polled_only_while_joining_or_non_primary() {
     let rows = [
-        (state_after(Bootstrap, &[]), false, "bootstrapping alone"),
-        (state_after(Bootstrap, &[non_primary_probe()]), true, "lost quorum"),
-        (state_after(Join, &[joining_probe()]), true, "receiving a state transfer"),
-        (state_after(Join, &[synced_probe()]), false, "Synced"),
+        (vm_after(Bootstrap, []), false, "bootstrapping alone"),
+        (vm_after(Bootstrap, [non_primary_probe()]), true, "lost quorum"),
+        (vm_after(Join, [joining_probe()]), true, "receiving a state transfer"),
+        (vm_after(Join, [synced_probe()]), false, "Synced"),
     ];
-    check_all_rows(rows, |(mut server, polls, case)| {
-        assert_eq!(
-            server.on_event(Tick, &run_context(&joining_state(), false), instant_at_secs(1)).contains(&PollPeers),
-            polls,
-            "{case}"
-        );
-    });
+    check_all_rows(rows, |(mut vm, polls, case)| assert_eq!(vm.at(1).tick().contains("PollPeers"), polls, "{case}"));
 }
 
 // The save is repeated in case a full disk made it fail.
 #[test]
 fn view_is_saved_on_every_probe_while_join_or_epoch_is_pending() {
     let saves_view = |member_state| {
-        state_after(Join, &[synced_probe()])
-            .on_event(synced_probe(), &run_context(&member_state, false), instant_at_secs(1))
-            .contains(&SaveView)
+        let mut vm = vm_after(Join, [synced_probe()]);
+        vm.supervisor.member_state = member_state;
+        commands_for(&mut vm, synced_probe(), 1) == ["SaveView"]
     };
     assert_eq!([joining_state(), pending_epoch_state(), MemberState::default()].map(saves_view), [true, true, false]);
 }
 
 #[test]
-fn promotion_is_retried_until_primary_or_operation_ends() {
-    let (mut server, member_state) = (state_after(Join, &[non_primary_probe()]), pending_epoch_state());
-    let refused = || PcBootstrapReturned(Err("1210".into()));
-    for (now, fenced, event, commands, case) in [
-        (
-            0,
-            true,
-            Tick,
-            vec![Log(RunningLogEvent::PromotionAborted(None)), EndPromotion],
-            "an earlier supervisor left a promotion pending",
-        ),
-        (0, true, PromotionRequested(OPERATION_ID), vec![], "promotion requested"),
-        (0, true, Tick, vec![Promote], "first attempt is immediate"),
-        (0, true, refused(), vec![Log(RunningLogEvent::PromotionRefused("1210".into()))], "the error is logged"),
-        (1, true, Tick, vec![], "retry delay"),
-        (2, true, Tick, vec![Promote], "retry"),
-        (2, true, refused(), vec![], "a repeated error is not logged"),
-        (
-            3,
-            false,
-            Tick,
-            vec![Log(RunningLogEvent::PromotionAborted(Some("1210".into()))), EndPromotion],
-            "the fence has ended",
-        ),
-        (4, true, PromotionRequested(OPERATION_ID), vec![], "second request"),
-        (4, false, Tick, vec![EndPromotion], "never refused: the promotion may have succeeded"),
-        (5, true, PromotionRequested(OPERATION_ID), vec![], "third request"),
-        (5, true, Tick, vec![Promote], "first attempt is immediate"),
-        (5, true, PcBootstrapReturned(Ok(())), vec![], "OK does not mean primary"),
-        (7, true, Tick, vec![Promote], "retry after OK"),
-        (7, true, EpochCommitted, vec![Log(RunningLogEvent::Promoted)], "promoted"),
-    ] {
-        assert_eq!(
-            without_routine_commands(server.on_event(event, &run_context(&member_state, fenced), instant_at_secs(now))),
-            commands,
-            "{now}: {case}"
-        );
-    }
-}
-
-#[test]
 fn post_sync_steps_run_in_sequence_and_are_retried() {
-    let (mut server, member_state) = (state_after(Join, &[]), MemberState::default());
-    let (finished, no) = (RunningEvent::PostSyncFinished, || "no".to_owned());
-    let (failed, serving) = (|| Some(PendingPostSyncStep::Failed(no())), || Log(RunningLogEvent::Synced(vec![])));
+    let (mut vm, no) = (vm_after(Join, []), || "no".to_owned());
+    let failed = || Some(PendingPostSyncStep::Failed(no()));
     for (now, event, commands, pending_step, case) in [
         (0, joining_probe(), vec![], Some(PendingPostSyncStep::AllSteps), "nothing before Synced"),
-        (1, synced_probe(), vec![ResolveOrigin], Some(PendingPostSyncStep::AllSteps), "the epoch history comes first"),
-        (2, synced_probe(), vec![], Some(PendingPostSyncStep::AllSteps), "one at a time"),
         (
-            2,
-            finished(PostSyncResult::OriginFailed(no())),
-            vec![Log(RunningLogEvent::PostSyncFailed(no()))],
-            failed(),
-            "the error is logged",
+            1,
+            synced_probe(),
+            vec!["ResolveOrigin"],
+            Some(PendingPostSyncStep::AllSteps),
+            "the epoch history comes first",
         ),
+        (2, synced_probe(), vec![], Some(PendingPostSyncStep::AllSteps), "one at a time"),
+        (2, finished(PostSyncResult::OriginFailed(no())), vec!["post_sync.failed"], failed(), "the error is logged"),
         (4, synced_probe(), vec![], failed(), "retry delay"),
-        (5, synced_probe(), vec![ResolveOrigin], failed(), "retry"),
+        (5, synced_probe(), vec!["ResolveOrigin"], failed(), "retry"),
         (
             5,
             origin_recorded(3, true),
-            vec![SeedDatabases],
+            vec!["SeedDatabases"],
             Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "then databases and users",
         ),
         (6, finished(PostSyncResult::Seeded(Err(no()))), vec![], failed(), "a repeated error is not logged"),
-        (9, synced_probe(), vec![ResolveOrigin], failed(), "retry in the same view"),
+        (9, synced_probe(), vec!["ResolveOrigin"], failed(), "retry in the same view"),
         (
             9,
             origin_recorded(3, true),
-            vec![SeedDatabases],
+            vec!["SeedDatabases"],
             Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "seeding is retried",
         ),
         (
             10,
             synced_probe_in_view(4, 9),
-            vec![ResolveOrigin],
+            vec!["ResolveOrigin"],
             Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "a new view does not wait for seeding",
         ),
@@ -278,66 +219,56 @@ fn post_sync_steps_run_in_sequence_and_are_retried() {
         (
             11,
             finished(PostSyncResult::Seeded(Ok(vec![]))),
-            vec![serving(), UpgradeSystemTables],
+            vec!["synced", "UpgradeSystemTables"],
             Some(PendingPostSyncStep::UpgradeSystemTables),
             "then system tables",
         ),
-        (
-            12,
-            finished(PostSyncResult::Upgraded(Err(no()))),
-            vec![Log(RunningLogEvent::UpgradeFailed(no()))],
-            failed(),
-            "the error is logged",
-        ),
+        (12, finished(PostSyncResult::Upgraded(Err(no()))), vec!["upgrade.failed"], failed(), "the error is logged"),
         (19, synced_probe_in_view(4, 9), vec![], failed(), "no recheck yet"),
-        (20, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "early recheck: some members were not polled"),
+        (
+            20,
+            synced_probe_in_view(4, 9),
+            vec!["ResolveOrigin"],
+            failed(),
+            "early recheck: some members were not polled",
+        ),
         (20, origin_recorded(4, true), vec![], failed(), "too early for another upgrade"),
         (79, synced_probe_in_view(4, 9), vec![], failed(), "no recheck for a minute"),
-        (80, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "recheck after a minute"),
+        (80, synced_probe_in_view(4, 9), vec!["ResolveOrigin"], failed(), "recheck after a minute"),
         (
             80,
             origin_recorded(4, true),
-            vec![UpgradeSystemTables],
+            vec!["UpgradeSystemTables"],
             Some(PendingPostSyncStep::UpgradeSystemTables),
             "the upgrade is retried",
         ),
         (81, finished(PostSyncResult::Upgraded(Ok(()))), vec![], None, "done"),
-        (82, synced_probe_in_view(5, 9), vec![ResolveOrigin], None, "every view is resolved"),
+        (82, synced_probe_in_view(5, 9), vec!["ResolveOrigin"], None, "every view is resolved"),
         (82, finished(PostSyncResult::ViewOutdated), vec![], None, "the view changed meanwhile"),
-        (82, synced_probe_in_view(6, 9), vec![ResolveOrigin], None, "the next view is resolved immediately"),
-        (83, origin_recorded(6, true), vec![serving()], None, "seeding and upgrade run once per process"),
+        (82, synced_probe_in_view(6, 9), vec!["ResolveOrigin"], None, "the next view is resolved immediately"),
+        (83, origin_recorded(6, true), vec!["synced"], None, "seeding and upgrade run once per process"),
     ] {
-        let done =
-            without_routine_commands(server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)));
-        assert_eq!((done, server.post_sync.pending_step()), (commands, pending_step), "{now}: {case}");
+        assert_eq!(without_routine_commands(commands_for(&mut vm, event, now)), commands, "{now}: {case}");
+        assert_eq!(vm.supervisor.running_server().unwrap().post_sync.pending_step(), pending_step, "{now}: {case}");
     }
 }
 
 #[test]
 fn post_sync_resumes_after_quorum_loss_during_seeding() {
-    let mut server = state_after(Join, &[synced_probe(), origin_recorded(3, true), non_primary_probe()]);
+    let mut vm = vm_after(Join, [synced_probe(), origin_recorded(3, true), non_primary_probe()]);
     for (event, commands, non_primary_position) in [
-        (
-            RunningEvent::PostSyncFinished(PostSyncResult::Seeded(Ok(vec![]))),
-            vec![Log(RunningLogEvent::Seeded(vec![]))],
-            Some(position_at(9)),
-        ),
-        (synced_probe_in_view(3, 12), vec![ResolveOrigin], Some(position_at(9))),
-        (origin_recorded(3, true), vec![Log(RunningLogEvent::Synced(vec![])), UpgradeSystemTables], None),
+        (finished(PostSyncResult::Seeded(Ok(vec![]))), vec!["seeded"], Some(position_at(9))),
+        (synced_probe_in_view(3, 12), vec!["ResolveOrigin"], Some(position_at(9))),
+        (origin_recorded(3, true), vec!["synced", "UpgradeSystemTables"], None),
     ] {
-        let done = without_routine_commands(server.on_event(
-            event,
-            &run_context(&MemberState::default(), false),
-            instant_at_secs(1),
-        ));
-        assert_eq!((done, server.post_sync.last_non_primary_position), (commands, non_primary_position));
+        assert_eq!(without_routine_commands(commands_for(&mut vm, event, 1)), commands);
+        assert_eq!(vm.supervisor.running_server().unwrap().post_sync.last_non_primary_position, non_primary_position);
     }
 }
 
 #[test]
 fn position_is_saved_only_when_durable_and_in_a_recorded_view() {
-    let (mut server, mut member_state) =
-        (state_after(Join, &[synced_probe(), origin_recorded(3, true)]), MemberState::default());
+    let mut vm = vm_after(Join, [synced_probe(), origin_recorded(3, true)]);
     // The seqno grows by one per second.
     for (now, view, saved, case) in [
         (1u32, 3, None, "just committed"),
@@ -347,30 +278,22 @@ fn position_is_saved_only_when_durable_and_in_a_recorded_view() {
         (15, 3, Some(5), "second save"),
         (25, 4, None, "an unrecorded view may be a manual bootstrap"),
     ] {
-        for command in server.on_event(
-            synced_probe_in_view(view, now.into()),
-            &run_context(&member_state, false),
-            instant_at_secs(now),
-        ) {
-            if let SaveDurablePosition(position) = command {
-                assert!(saved.is_some(), "{case}");
-                member_state.set_durable_position(position);
-            }
-        }
-        assert!(saved.is_none_or(|seqno| member_state.data.durable_position == Some(position_at(seqno))), "{case}");
+        let before = vm.supervisor.member_state.data.durable_position;
+        vm.at(now).send(synced_probe_in_view(view, now.into()));
+        assert_eq!(vm.supervisor.member_state.data.durable_position, saved.map(position_at).or(before), "{case}");
     }
 }
 
 // Covers: T8
 #[test]
 fn donor_without_transfer_is_restarted_after_ten_seconds() {
-    let (stuck, member_state) = (crate::fixtures::donor_without_transfer(0, 9, &[0]), MemberState::default());
+    let stuck = crate::fixtures::donor_without_transfer(0, 9, &[0]);
     for (script_at, from) in [(None, Some(11)), (Some(1), Some(13)), (Some(2), None)] {
-        let mut server = state_after(Join, &[SqlProbed(true, stuck.wsrep.clone().map(Box::new))]);
+        let mut server = state_after(Join, [sql_probed(true, stuck.wsrep.clone().map(Box::new))]);
         for second in 0..3_u32 {
-            server.record_donor_sample(script_at == Some(second), || stuck.disk.clone(), instant_at_secs(second));
+            server.record_donor_sample(script_at == Some(second), &stuck.disk, instant_at_secs(second));
         }
-        let reason = |now| server.abort_reason(String::new, &run_context(&member_state, false), now);
+        let reason = |now| server.abort_reason("", TIMEOUTS, false, now);
         assert_eq!(first_second_when(|now| reason(now) == Some(StartupAbortReason::DonorWithoutTransfer)), from);
     }
 }
@@ -381,7 +304,7 @@ fn activity_reflects_server_state() {
         (Join, Tick, false, ServerActivity::Starting(Join)),
         (Join, Tick, true, ServerActivity::Joining(Some(TransferPhase::WaitingForDonor))),
         (Bootstrap, Tick, true, ServerActivity::Starting(Bootstrap)),
-        (Join, SqlProbed(true, None), false, ServerActivity::Unresponsive),
+        (Join, sql_probed(true, None), false, ServerActivity::Unresponsive),
         (Join, synced_probe(), false, ServerActivity::Synced(2)),
         (Join, joining_probe(), false, ServerActivity::PrimaryNotSynced("Joining".into())),
         (Join, inconsistent_probe(), false, ServerActivity::Inconsistent),
@@ -395,11 +318,11 @@ fn activity_reflects_server_state() {
         (Join, non_primary_probe(), false, ServerActivity::NonPrimary("Initialized".into(), None)),
     ];
     check_all_rows(rows, |(mode, event, waiting_for_donor, expected)| {
-        let mut server = state_after(mode, &[event]);
+        let mut server = state_after(mode, [event]);
         server
             .startup_watchdog
             .record_sample(StartupSample { waiting_for_donor, ..StartupSample::default() }, instant_at_secs(0));
-        assert_eq!(server.activity(None, instant_at_secs(1)), expected);
+        assert_eq!(server.activity(instant_at_secs(1)), expected);
     });
 }
 
@@ -408,7 +331,7 @@ fn activity_reflects_server_state() {
 fn server_is_aborted_after_the_applicable_timeout() {
     let (restart, gone) = ("[ERROR] node restart required", "[ERROR] backend must be restarted");
     let waiting = |mode| {
-        let mut server = state_after(mode, &[]);
+        let mut server = state_after(mode, []);
         server.startup_watchdog.record_sample(
             StartupSample { logged_primary: Some(false), ..StartupSample::default() },
             instant_at_secs(0),
@@ -416,17 +339,17 @@ fn server_is_aborted_after_the_applicable_timeout() {
         server
     };
     let rows = [
-        (state_after(Join, &[synced_probe()]), restart, false, None, "Synced, so the log is ignored"),
-        (state_after(Join, &[non_primary_probe()]), "", false, None, "quorum may return"),
-        (state_after(Join, &[inconsistent_probe()]), "", false, None, "an inconsistent member is kept for inspection"),
-        (state_after(Join, &[disconnected_probe()]), "", false, Some(16), "stays disconnected"),
-        (state_after(Join, &[disconnected_probe()]), gone, false, Some(0), "Galera logged a fatal disconnect"),
-        (state_after(Join, &[disconnected_probe(), synced_probe()]), "", false, None, "reconnected"),
-        (state_after(Join, &[]), restart, false, Some(0), "failed state transfer"),
-        (state_after(Join, &[]), "", false, Some(601), "stalled startup"),
-        (state_after(Adopted, &[]), restart, false, None, "the log line may be from an earlier process"),
+        (state_after(Join, [synced_probe()]), restart, false, None, "Synced, so the log is ignored"),
+        (state_after(Join, [non_primary_probe()]), "", false, None, "quorum may return"),
+        (state_after(Join, [inconsistent_probe()]), "", false, None, "an inconsistent member is kept for inspection"),
+        (state_after(Join, [disconnected_probe()]), "", false, Some(16), "stays disconnected"),
+        (state_after(Join, [disconnected_probe()]), gone, false, Some(0), "Galera logged a fatal disconnect"),
+        (state_after(Join, [disconnected_probe(), synced_probe()]), "", false, None, "reconnected"),
+        (state_after(Join, []), restart, false, Some(0), "failed state transfer"),
+        (state_after(Join, []), "", false, Some(601), "stalled startup"),
+        (state_after(Adopted, []), restart, false, None, "the log line may be from an earlier process"),
         (
-            RunningState { isolated_for_shutdown: true, ..state_after(Adopted, &[]) },
+            RunningServer { isolated_for_shutdown: true, ..state_after(Adopted, []) },
             "",
             false,
             Some(0),
@@ -439,14 +362,7 @@ fn server_is_aborted_after_the_applicable_timeout() {
         (waiting(Join), "", true, Some(61), "a fenced joiner keeps its own timeout"),
     ];
     check_all_rows(rows, |(server, log, fenced, from, case)| {
-        let member_state = MemberState::default();
-        assert_eq!(
-            first_second_when(|now| server
-                .abort_reason(|| log.into(), &run_context(&member_state, fenced), now)
-                .is_some()),
-            from,
-            "{case}"
-        );
+        assert_eq!(first_second_when(|now| server.abort_reason(log, TIMEOUTS, fenced, now).is_some()), from, "{case}");
     });
 }
 
@@ -467,7 +383,7 @@ fn joiner_aborts_quickly_when_target_component_is_gone() {
         ([reachable(down_member(1, 9)), reachable(down_member(2, 9))], 2, "all are down"),
     ];
     check_all_rows(rows, |(peers, from, case)| {
-        let mut server = state_after(Join, &[]);
+        let mut server = state_after(Join, []);
         server.update_watchdog_from_peers(&peers, &joining_state(), instant_at_secs(0));
         assert_eq!(
             first_second_when(|now| server.startup_watchdog.abort_reason(Join, TIMEOUTS, now).is_some()),
@@ -521,7 +437,7 @@ fn joiner_learns_why_its_donor_is_busy() {
         (donating(600), (false, false, Some(99)), "a stalled SST does not count as donating"),
     ];
     check_all_rows(rows, |(other, expected, case)| {
-        let mut server = state_after(Join, &[]);
+        let mut server = state_after(Join, []);
         server.update_watchdog_from_peers(&[reachable(other)], &joining_state(), instant_at_secs(0));
         assert_eq!(
             (
@@ -566,7 +482,7 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
         (Join, [&serving; 4], stateless, false, None, "a client may have injected the log line"),
     ];
     check_all_rows(rows, |(mode, polls, log, fenced, expected, case)| {
-        let mut server = state_after(mode, &[]);
+        let mut server = state_after(mode, []);
         let found =
             polls.into_iter().position(|peers| server.abort_reason_from_peers(&own, peers, log, fenced).is_some());
         assert_eq!(found.map(|before| before + 1), expected, "{case}");
@@ -577,25 +493,25 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
 fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
     let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(StartupAbortReason::NoPrimaryToJoin));
     let rows = [
-        (state_after(Join, &[joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
-        (state_after(Join, &[synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),
-        (state_after(Join, &[synced_probe(), non_primary_probe()]), &aborted, 10, (100, false), "has served clients"),
+        (state_after(Join, [joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
+        (state_after(Join, [synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),
+        (state_after(Join, [synced_probe(), non_primary_probe()]), &aborted, 10, (100, false), "has served clients"),
         (
-            state_after(Adopted, &[non_primary_probe()]),
+            state_after(Adopted, [non_primary_probe()]),
             &aborted,
             10,
             (100, false),
             "adopted, so may have served clients",
         ),
-        (state_after(Join, &[joining_probe()]), &aborted, 10, (15, false), "never had the full state"),
+        (state_after(Join, [joining_probe()]), &aborted, 10, (15, false), "never had the full state"),
         (
-            state_after(Join, &[synced_probe(), disconnected_probe()]),
+            state_after(Join, [synced_probe(), disconnected_probe()]),
             &aborted,
             10,
             (15, false),
             "a disconnected server often ignores SIGTERM",
         ),
-        (state_after(Join, &[]), &aborted, 10, (15, true), "SIGTERM is ignored before SQL is open"),
+        (state_after(Join, []), &aborted, 10, (15, true), "SIGTERM is ignored before SQL is open"),
     ];
     check_all_rows(rows, |(server, reason, now, (deadline, killed), case)| {
         let watchdog =
@@ -613,7 +529,7 @@ fn hung_shutdown_is_killed_once() {
         (0, (100, KillReason::DeadlineExceeded), "an unreadable I/O counter is not a stall"),
     ];
     check_all_rows(rows, |(writes_until, expected, case)| {
-        let mut watchdog = state_after(Join, &[synced_probe()]).shutdown_watchdog(
+        let mut watchdog = state_after(Join, [synced_probe()]).shutdown_watchdog(
             &StopReason::AbortJointBootstrap,
             Duration::from_secs(100),
             instant_at_secs(0),
@@ -681,11 +597,11 @@ fn never_primary_requires_no_view_no_sql_and_no_log_evidence() {
         (false, true, "", false, "SQL was open"),
         (false, false, primary, false, "the log shows a primary view"),
     ];
-    check_all_rows(rows, |(saved_view, open, log, never_primary, case)| {
-        assert_eq!(
-            state_after(PcRecovery, &[SqlProbed(open, None)]).was_never_primary(saved_view, || log.into()),
-            never_primary,
-            "{case}"
-        );
+    check_all_rows(rows, |(has_saved_view, open, log, never_primary, case)| {
+        let mut local = TestExecutor::new(|_| ()).sample.local;
+        local.error_log = log.into();
+        local.disk.saved_view = if has_saved_view { saved_view(0, 7, &[0, 1]) } else { FileState::Absent };
+        let server = state_after(JointBootstrap, [sql_probed(open, None)]);
+        assert_eq!(server.is_awaiting_joint_view(&local), never_primary, "{case}");
     });
 }

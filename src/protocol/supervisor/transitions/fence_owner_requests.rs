@@ -5,9 +5,11 @@ use std::fmt;
 
 use galera::position::Position;
 use galera::uuid::Uuid;
+use serde_json::json;
 
 use super::stop::StopReason;
-use super::{Effect, EffectBuilder, ServerStartInputs, TransitionLogEvent, Transitions};
+use super::{Effect, EffectBuilder, ServerStartInputs, Transitions};
+use crate::log_event::LogEvent;
 use crate::maintenance::ActiveMaintenanceReason;
 use crate::state::{BootstrapIntent, MemberState};
 use crate::types::epoch::Epoch;
@@ -56,6 +58,8 @@ pub enum RequestError {
     AbandonPositionMismatch(Box<PositionStatus>),
     /// No restored backup with the requested state UUID is staged on this member.
     NoStagedBackup,
+    /// The named member is this one, or is not in the deployment.
+    UnknownPeer(String),
 }
 
 impl From<FenceRefused> for RequestError {
@@ -94,6 +98,7 @@ impl fmt::Display for RequestError {
                 write!(f, "the data was not abandoned because its position changed: this member is now at {actual}")
             }
             RequestError::NoStagedBackup => f.write_str("no restored backup is staged on this member"),
+            RequestError::UnknownPeer(name) => write!(f, "{name} is not another member of this cluster"),
         }
     }
 }
@@ -196,7 +201,8 @@ impl Transitions<'_> {
             return Err(RequestError::StateUnreadable(read_error.to_owned()));
         }
         let mut builder = self.effect_builder();
-        builder.push(Effect::Log(TransitionLogEvent::BootstrapIntentReceived(operation_id, intent.clone())));
+        let details = json!({ "operation_id": operation_id, "intent": intent });
+        builder.push(Effect::Log(LogEvent::journal_only("bootstrap.intent_recorded", details)));
         builder.update_state(|state| state.record_bootstrap_intent(intent.clone()));
         Ok(builder.effects)
     }
@@ -271,7 +277,7 @@ impl Transitions<'_> {
         let (next, epoch_history) =
             request.build_epoch(self.member_name, &builder.state.epoch_history, self.cluster_name);
         let epoch = Epoch { created_at, ..next };
-        builder.push(Effect::Log(TransitionLogEvent::EpochPending(epoch.clone())));
+        builder.push(Effect::Log(LogEvent::journal_only("bootstrap.started", json!({ "epoch": epoch }))));
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.set_pending_epoch(epoch, epoch_history, request.forced && torn);

@@ -27,8 +27,8 @@
 //! The supervisor executes the effects on its VM. The model checker executes the same effects with simulated power
 //! failures, and checks that each one is necessary and that their order matters.
 //!
-//! This module has no clock. [`super::running`] and [`super::stopped`] decide when to probe, retry or abort. A
-//! transition is safe at any time, and the model checker tries it at every point.
+//! This module has no clock. The rest of the [`Supervisor`](super::Supervisor) decides when to probe, retry or
+//! abort. A transition is safe at any time, and the model checker tries it at every point.
 
 pub mod fence_owner_requests;
 pub mod replace_data;
@@ -43,18 +43,18 @@ use galera::position::Position;
 use galera::release_series::ReleaseSeries;
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepLocalState;
+use serde_json::json;
 
 use self::replace_data::AbandonOptions;
 use self::stop::StopReason;
-use self::synced::{UnprovenEpochOrigin, estimate_bootstrap_seqno};
+use self::synced::{UnprovenEpochOrigin, estimate_bootstrap_seqno, manual_bootstrap_event};
+use crate::log_event::LogEvent;
 use crate::rules::bootstrap::BootstrapProof;
-use crate::rules::donor_selection::DonorSelection;
-use crate::rules::join::JoinAllowed;
 use crate::rules::position::{DataSuspicion, DatadirInspection};
-use crate::state::{BootstrapIntent, BootstrapProgress, DatadirFingerprint, MemberState, UnsyncedSst};
+use crate::state::{BootstrapProgress, DatadirFingerprint, MemberState, UnsyncedSst};
 use crate::types::datadir::FileState;
-use crate::types::epoch::{Epoch, EpochHistory};
-use crate::types::fence::Fence;
+use crate::types::epoch::Epoch;
+use crate::types::fence::{Fence, OperationOutcome};
 use crate::types::observation::StartMode;
 use crate::types::position_status::{PositionSource, PositionStatus};
 
@@ -63,6 +63,9 @@ use crate::types::position_status::{PositionSource, PositionStatus};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     SaveFence(Fence),
+    RemoveFence,
+    /// Saves the result of the operation that fenced this member, for other errands that wait for it.
+    SaveOperationOutcome(OperationOutcome),
     SaveState(Box<MemberState>),
     /// Writes this position's state UUID to `grastate.dat`, and clears any seqno there that differs from the position.
     WriteGrastateUuid(Position),
@@ -100,8 +103,7 @@ pub enum Effect {
     /// Makes this member the coordinator of a bootstrap with the given proof. The names are the reachable members to
     /// fence.
     CoordinateBootstrap(Box<BootstrapProof>, Vec<String>),
-    /// Writes an event to the supervisor's log and journal.
-    Log(TransitionLogEvent),
+    Log(LogEvent),
 }
 
 impl Effect {
@@ -126,29 +128,8 @@ pub struct StartOptions {
     pub datadir_fingerprint: Option<DatadirFingerprint>,
 }
 
-/// A transition event that is written to the supervisor's log and journal.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TransitionLogEvent {
-    /// This member bootstraps the cluster for the first time.
-    FirstBootstrap(BootstrapProof),
-    /// The cluster may lack some of this member's data, so the data directory is quarantined before the join.
-    QuarantineRequired(JoinAllowed),
-    /// Only some members of the primary component are suitable donors for this member.
-    DonorsRestricted(DonorSelection),
-    /// The member state was unreadable and has been rebuilt, from its previous copy if one exists.
-    StateRebuilt { read_error: String, from_previous_copy: bool },
-    /// The operation with this ID announced that another member is about to bootstrap.
-    BootstrapIntentReceived(Uuid, BootstrapIntent),
-    /// This member is about to bootstrap the given epoch.
-    EpochPending(Epoch),
-    /// A manual bootstrap was detected and recorded as the given epoch.
-    ManualBootstrapRecorded(Epoch),
-    /// This member is in a component whose epoch history does not extend its own, and adopts the component's history.
-    EpochHistoryReplaced { own: EpochHistory, adopted: EpochHistory },
-}
-
 /// ID and creation time for a new epoch. The caller supplies them so that transitions stay deterministic.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EpochStamp {
     pub epoch_id: Uuid,
     /// Current time, in UTC.
@@ -218,7 +199,16 @@ pub struct Transitions<'a> {
     pub fence: Option<Fence>,
 }
 
-impl Transitions<'_> {
+impl<'a> Transitions<'a> {
+    /// Returns these transitions, bound to the member state that `effects` will leave on disk.
+    pub(super) fn after(self, effects: &'a [Effect]) -> Transitions<'a> {
+        let saved = effects.iter().rev().find_map(|effect| match effect {
+            Effect::SaveState(state) => Some(&**state),
+            _ => None,
+        });
+        Transitions { state: saved.unwrap_or(self.state), ..self }
+    }
+
     /// Records the progress of a join (SST or IST started, view entered) in the member state. The error log has the
     /// same facts, but is lost when BOSH recreates the VM.
     pub fn on_join_sample(&self, sample: &JoinProgressSample) -> Vec<Effect> {
@@ -340,7 +330,7 @@ impl Transitions<'_> {
             );
             let proof = UnprovenEpochOrigin::ManualBootstrapThenExit.to_string();
             let epoch = Epoch { created_at: stamp.created_at, proof, ..next };
-            builder.push(Effect::Log(TransitionLogEvent::ManualBootstrapRecorded(epoch.clone())));
+            builder.push(Effect::Log(manual_bootstrap_event(&epoch)));
             builder.update_state(|state| {
                 state.record_manual_bootstrap(epoch, inspection.last_run.pid, saved_view.content())
             });
@@ -367,10 +357,13 @@ impl Transitions<'_> {
         if let Some(read_error) = self.state.read_error().map(str::to_owned) {
             builder.state = MemberState::rebuild(self.previous_state.map(|state| &**state));
             builder.push(Effect::SaveState(Box::new(builder.state.clone())));
-            builder.push(Effect::Log(TransitionLogEvent::StateRebuilt {
-                read_error,
-                from_previous_copy: self.previous_state.is_some(),
-            }));
+            let from_previous_copy = self.previous_state.is_some();
+            let event = LogEvent::warn(
+                "state.rebuilt",
+                &[("read_error", &read_error), ("from_previous_copy", &from_previous_copy)],
+            );
+            let details = json!({ "read_error": read_error, "from_previous_copy": from_previous_copy });
+            builder.push(Effect::Log(event.with_journal(details)));
         }
         builder
     }

@@ -1,15 +1,18 @@
 //! Transitions for the supervisor's own decisions: how to start `mariadbd`, and what to do when it has lost quorum.
 
 use galera::position::Position;
+use serde_json::json;
 
 use super::stop::StopReason;
-use super::{Effect, ServerStartInputs, StartOptions, TransitionLogEvent, Transitions};
+use super::{Effect, ServerStartInputs, StartOptions, Transitions};
+use crate::log_event::LogEvent;
 use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::donor_selection::{DonorSelection, select_donors};
 use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::startup::{NonPrimaryDecision, StartDecision};
 use crate::state::{BootstrapIntent, BootstrapProgress, MemberState};
 use crate::supervisor::running::startup_watchdog::StartupAbortReason;
+use crate::types::cluster_topology::join_names;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{PeerStatus, StartMode};
 
@@ -74,7 +77,7 @@ impl Transitions<'_> {
     ) -> Vec<Effect> {
         if !allowed.cluster_has_all_data() {
             return vec![
-                Effect::Log(TransitionLogEvent::QuarantineRequired(allowed.clone())),
+                Effect::Log(LogEvent::warn("data.quarantine_planned", &[("reason", allowed)])),
                 Effect::QuarantineDatadir,
             ];
         }
@@ -102,9 +105,7 @@ impl Transitions<'_> {
             // The start decision waits in this case.
             DonorSelection::AllBlocked(_) => return Vec::new(),
         };
-        if donors != DonorSelection::Any {
-            builder.push(Effect::Log(TransitionLogEvent::DonorsRestricted(donors)));
-        }
+        builder.effects.extend(donor_choice_event(&donors).map(Effect::Log));
         builder.finish_with_start(StartMode::Join, inputs.position, donor_names)
     }
 
@@ -153,7 +154,7 @@ impl Transitions<'_> {
     /// its data is kept and used.
     fn start_first_bootstrap(&self, proof: &BootstrapProof, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
-        builder.push(Effect::Log(TransitionLogEvent::FirstBootstrap(proof.clone())));
+        builder.push(Effect::Log(LogEvent::journal_only("bootstrap.started", json!({ "proof": proof.to_string() }))));
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.mark_first_bootstrap_pending();
@@ -209,4 +210,20 @@ impl MemberState {
 fn coordinate_bootstrap(proof: &BootstrapProof, peers: &[PeerStatus]) -> Vec<Effect> {
     let reachable = peers.iter().filter(|view| view.observation().is_some()).map(|view| view.member.name.clone());
     vec![Effect::CoordinateBootstrap(Box::new(proof.clone()), reachable.collect())]
+}
+
+/// Returns the log event for a choice of donors; `None` if Galera may pick any.
+fn donor_choice_event(donors: &DonorSelection) -> Option<LogEvent> {
+    let name_list = |names: &[String]| join_names(names.iter().map(String::as_str));
+    Some(match donors {
+        DonorSelection::Any | DonorSelection::AllBlocked(_) => return None,
+        DonorSelection::Preferred(names) => LogEvent::info("donor.preferred", &[("from", &name_list(names))]),
+        DonorSelection::Only(names) => LogEvent::warn("donor.chosen", &[("from", &name_list(names))]),
+        DonorSelection::AllMissingTables(lacking) => {
+            let describe =
+                |(member, tables): &(String, Vec<String>)| format!("{member} is missing {}", tables.join(", "));
+            let reason = lacking.iter().map(describe).collect::<Vec<_>>().join("; ");
+            LogEvent::warn("donor.incomplete", &[("reason", &reason)]).with_journal(json!({ "reason": reason }))
+        }
+    })
 }

@@ -5,8 +5,10 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use galera::position::Position;
+use serde_json::json;
 
-use super::{Effect, EffectBuilder, EpochStamp, TransitionLogEvent, Transitions};
+use super::{Effect, EffectBuilder, EpochStamp, Transitions};
+use crate::log_event::LogEvent;
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
 use crate::state::{MemberState, StateIntegrity, SyncedMemberSnapshot};
 use crate::types::epoch::{Epoch, EpochHistory, ForkedHistory, merge_epoch_histories};
@@ -120,10 +122,9 @@ impl Transitions<'_> {
             // A member that was joined manually now has its peers' data, whatever its own history says.
             PrimaryOrigin::KnownToPeers(peer_history) => {
                 if !peer_history.extends(&own) {
-                    builder.push(Effect::Log(TransitionLogEvent::EpochHistoryReplaced {
-                        own,
-                        adopted: peer_history.clone(),
-                    }));
+                    let reason = "this member was started manually and joined members with a different epoch history";
+                    let event = LogEvent::warn("epoch_history.replaced", &[("reason", &reason)]);
+                    builder.push(Effect::Log(event.with_journal(json!({ "own": own, "adopted": peer_history }))));
                 }
                 Ok(peer_history.clone())
             }
@@ -146,7 +147,7 @@ impl Transitions<'_> {
                     proof: UnprovenEpochOrigin::ManualBootstrap(*sign).to_string(),
                     ..next
                 };
-                builder.push(Effect::Log(TransitionLogEvent::ManualBootstrapRecorded(epoch.clone())));
+                builder.push(Effect::Log(manual_bootstrap_event(&epoch)));
                 Ok(own.with_epoch(epoch))
             }
         }
@@ -169,6 +170,11 @@ impl Transitions<'_> {
             };
         Epoch { id, proof, created_at: stamp.created_at, ..first }
     }
+}
+
+pub(super) fn manual_bootstrap_event(epoch: &Epoch) -> LogEvent {
+    LogEvent::warn("bootstrap.manual", &[("start_seqno", &epoch.start_seqno), ("proof", &epoch.proof)])
+        .with_journal(json!({ "epoch": epoch }))
 }
 
 /// Estimates the seqno at which a manual bootstrap happened.

@@ -15,14 +15,16 @@ use crate::fixtures;
 use crate::fixtures::*;
 use crate::maintenance::ActiveMaintenanceReason;
 use crate::rules::bootstrap::prove_first_deploy;
-use crate::rules::join::JoinRefused;
+use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::position::LastRunEvidence;
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
 use crate::rules::startup::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
 use crate::state::{
-    CleanShutdown, JointParticipation, MemberNameAndInstanceId, PendingEpoch, PendingJoin, SyncedMemberSnapshot,
+    BootstrapIntent, CleanShutdown, JointParticipation, MemberNameAndInstanceId, PendingEpoch, PendingJoin,
+    SyncedMemberSnapshot,
 };
 use crate::supervisor::running::startup_watchdog::StartupAbortReason;
+use crate::types::epoch::EpochHistory;
 use crate::types::fence::{BootstrapRequest, FenceRefused, RequestedStartMode};
 use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 use crate::types::maintenance::MaintenanceScope;

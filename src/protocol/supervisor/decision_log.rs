@@ -3,10 +3,10 @@
 //! The supervisor's status can advise a forced bootstrap. A log line never does: it is read long after the advice was
 //! valid.
 
-use host::log::LogLevel;
-use protocol::rules::startup::{NoPrimaryReason, NoPrimaryWaitDetails, StartDecision, WaitReason};
-use protocol::types::cluster_topology::join_names;
-use protocol::types::observation::PeerStatus;
+use crate::log_event::LogLevel;
+use crate::rules::startup::{NoPrimaryReason, NoPrimaryWaitDetails, StartDecision, WaitReason};
+use crate::types::cluster_topology::join_names;
+use crate::types::observation::PeerStatus;
 
 /// Returns the level and the text with which `start.decided` logs a decision.
 pub(super) fn summarize_decision(decision: &StartDecision) -> (LogLevel, String) {
@@ -58,9 +58,9 @@ pub(super) fn unreachable_and_stopped_peers(peers: &[PeerStatus]) -> (String, St
 
 #[cfg(test)]
 mod tests {
-    use protocol::fixtures::{down_member, non_primary_member, reachable};
-    use protocol::rules::bootstrap::BootstrapRefused;
-    use protocol::types::position_status::PositionStatus;
+    use crate::fixtures::{down_member, non_primary_member, reachable};
+    use crate::rules::bootstrap::BootstrapRefused;
+    use crate::types::position_status::PositionStatus;
 
     use super::*;
 

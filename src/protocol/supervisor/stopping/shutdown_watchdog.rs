@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use super::RunningState;
+use crate::supervisor::running::RunningServer;
 use crate::supervisor::transitions::stop::StopReason;
 
 /// Shutdown timeout for an aborted `mariadbd` that is not serving clients.
@@ -45,7 +45,7 @@ pub struct ShutdownWatchdog {
     last_io: (u64, Instant),
 }
 
-impl RunningState {
+impl RunningServer {
     /// Creates the watchdog for a `mariadbd` that is signaled at `now`. `timeout` counts from `requested_at`, as it
     /// does for the caller that requested the stop.
     pub fn shutdown_watchdog(
@@ -55,12 +55,10 @@ impl RunningState {
         requested_at: Instant,
         now: Instant,
     ) -> ShutdownWatchdog {
-        // A process that never served (after a failed transfer, for example) or is disconnected often ignores SIGTERM.
-        // Send it anyway, so that peers notice the leave at once, but wait only briefly.
-        let never_served =
-            matches!(reason, StopReason::Aborted(_)) && (!self.may_have_served || self.disconnected_since.is_some());
+        // SIGTERM is sent even to a process that may ignore it, so that the peers notice the leave at once.
+        let waits_briefly = matches!(reason, StopReason::Aborted(_)) && self.may_ignore_sigterm();
         let short_deadline = now + timeout.min(NEVER_SERVED_SHUTDOWN_TIMEOUT);
-        let deadline = if never_served { short_deadline } else { short_deadline.max(requested_at + timeout) };
+        let deadline = if waits_briefly { short_deadline } else { short_deadline.max(requested_at + timeout) };
         ShutdownWatchdog { deadline, killed: !self.sql_was_open, last_io: (0, now) }
     }
 }

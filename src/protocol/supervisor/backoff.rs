@@ -1,6 +1,56 @@
-//! Retry delays for restarts, position recovery and automatic bootstraps. All grow exponentially up to a limit.
+//! Retry delays for restarts, position recovery and automatic bootstraps.
 
-use std::time::Duration;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::running::startup_watchdog::StartupAbortReason;
+use crate::rules::startup::StartDecision;
+
+/// Delay before retrying after a local failure, such as a failed disk write or process start.
+pub(super) const LOCAL_FAILURE_RETRY_DELAY: Duration = Duration::from_secs(30);
+
+/// Delays the next start of `mariadbd` after repeated crashes or aborted starts.
+#[derive(Debug)]
+pub(super) struct RestartBackoff {
+    /// Number of consecutive starts that did not reach Synced.
+    failed_starts: u32,
+    /// The reason why the last start was aborted; `None` if `mariadbd` crashed.
+    abort_reason: Option<StartupAbortReason>,
+    started_at: Instant,
+}
+
+impl RestartBackoff {
+    /// Creates the backoff for a supervisor that starts after this many consecutive crashes. It counts from `now`, not
+    /// from the crash, because monit restarts immediately and wall clocks can jump.
+    pub(super) fn after_crashes(crashes: u32, now: Instant) -> RestartBackoff {
+        RestartBackoff { failed_starts: crashes, abort_reason: None, started_at: now }
+    }
+
+    pub(super) fn on_start_aborted(&mut self, reason: StartupAbortReason, now: Instant) {
+        let earlier_aborts = if self.abort_reason.is_some() { self.failed_starts } else { 0 };
+        let failed_starts = earlier_aborts.saturating_add(1);
+        *self = RestartBackoff { failed_starts, abort_reason: Some(reason), started_at: now };
+    }
+
+    pub(super) fn on_synced(&mut self) {
+        self.failed_starts = 0;
+    }
+
+    pub(super) fn is_active(&self, now: Instant) -> bool {
+        now < self.started_at + restart_backoff(self.failed_starts)
+    }
+
+    /// Returns the status message that explains why `decision` is delayed.
+    pub(super) fn describe_wait(&self, decision: &StartDecision, error_log: &Path) -> String {
+        let reason = match (&self.abort_reason, self.failed_starts) {
+            (Some(reason), times) => format!("{times} starts in a row were aborted, the last because {reason}"),
+            (None, times) => {
+                format!("mariadbd crashed {times} times in a row before reaching Synced, see {}", error_log.display())
+            }
+        };
+        format!("wait {:?}: {reason}; then {decision}", restart_backoff(self.failed_starts))
+    }
+}
 
 /// Returns the delay before restarting a `mariadbd` that crashed `consecutive_crashes` times without reaching Synced.
 /// monit restarts without limit, and each attempt ties up a donor.

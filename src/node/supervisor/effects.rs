@@ -1,0 +1,110 @@
+//! Executes the effects of [`protocol::supervisor::transitions`]: writes to the persistent disk, and server starts.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, bail};
+use host::clock::BootInstant;
+use host::config::MemberConfig;
+use host::datadir_and_galera_files::{DataDir, RESTORE_DIR_SUFFIX};
+use host::files::rename_durably;
+use host::log;
+use host::observe::free_disk_bytes;
+use host::processes::find_mariadbd;
+use host::version_checks_and_upgrade::ensure_no_downgrade;
+use protocol::supervisor::event::{EffectsOutcome, QuarantineError, SupervisorEvent};
+use protocol::supervisor::transitions::Effect;
+use protocol::supervisor::transitions::replace_data::AbandonOptions;
+use protocol::types::datadir::{QUARANTINE_PREFIX, timestamped_dir_suffix};
+
+use super::server_handle::ServerHandle;
+use super::{SupervisorExecutor, error_text, spawn_thread};
+
+impl SupervisorExecutor {
+    /// Executes the effects in order, and stops at the first error.
+    pub(super) fn apply_effects(&mut self, effects: Vec<Effect>) -> EffectsOutcome {
+        let mut outcome = EffectsOutcome::default();
+        let result = self.check_preconditions(&effects).and_then(|()| {
+            for effect in effects {
+                self.apply_effect(&effect, &mut outcome)?;
+                outcome.applied.push(effect);
+            }
+            Ok(())
+        });
+        EffectsOutcome { error: result.err().map(error_text), ..outcome }
+    }
+
+    /// Fails before anything is written if the effects would damage the data, whatever the state machine has decided.
+    fn check_preconditions(&self, effects: &[Effect]) -> Result<()> {
+        // An operator may force a bootstrap from an unknown position, but not with an older MariaDB.
+        if effects.contains(&Effect::ResetStateUuid) {
+            ensure_no_downgrade(&self.config)?;
+        }
+        if effects.iter().any(Effect::requires_stopped_server)
+            && let Some((process, _)) = find_mariadbd(&self.config.mariadb.defaults_file)
+        {
+            bail!("mariadbd is already running (process {}), started outside galera-start", process.pid);
+        }
+        Ok(())
+    }
+
+    fn apply_effect(&mut self, effect: &Effect, outcome: &mut EffectsOutcome) -> Result<()> {
+        let (store, datadir, data_path) = (&self.store, &self.datadir, &self.config.mariadb.data_dir);
+        match effect {
+            Effect::SaveFence(fence) => store.save_fence(fence, BootInstant::now()),
+            Effect::RemoveFence => store.remove_fence(),
+            Effect::SaveOperationOutcome(result) => store.save_last_operation_outcome(result),
+            Effect::SaveState(state) => store.save_member_state(state).context("could not save the member state"),
+            Effect::WriteGrastateUuid(position) => datadir.write_grastate_uuid(*position, store.dir()),
+            Effect::ClearGrastateSeqno => datadir.clear_grastate_seqno(store.dir()),
+            Effect::ResetStateUuid => datadir.delete_grastate_and_gcache(store.dir()),
+            Effect::SetSafeToBootstrap => datadir.set_safe_to_bootstrap(),
+            Effect::MoveGvwstate => datadir.back_up_and_disable_gvwstate(store.dir()),
+            Effect::WriteJointView(view) => datadir.write_gvwstate_text(&view.render()),
+            Effect::WritePcRecoveryView { view, use_new_uuids } => datadir.write_pc_recovery_view(view, *use_new_uuids),
+            // In the background, because measuring the data directory can be slow.
+            Effect::QuarantineDatadir => {
+                self.spawn_task(|config| SupervisorEvent::QuarantineFinished(quarantine_datadir(config)))
+            }
+            Effect::AbandonDatadir(options) => abandon_datadir(datadir, options),
+            Effect::CopyStateIntoDatadir => store.copy_member_state_to(data_path),
+            Effect::InstallBackup => rename_durably(&datadir.sibling_path(RESTORE_DIR_SUFFIX), data_path),
+            Effect::StartServer(options) => {
+                self.kill_orphaned_transfers();
+                let server = self.server.insert(ServerHandle::start(options, &self.config, &self.events)?);
+                outcome.started_process = Some(server.process.process_id());
+                Ok(())
+            }
+            Effect::Log(event) => {
+                self.write_log_event(event.clone());
+                Ok(())
+            }
+            // The state machine acts on these itself, now that the writes before them have succeeded.
+            Effect::StopServer(_) | Effect::Promote(_) | Effect::Reevaluate | Effect::CoordinateBootstrap(..) => Ok(()),
+        }
+    }
+}
+
+/// Moves the data directory away before an SST, and returns its new path.
+fn quarantine_datadir(config: &MemberConfig) -> Result<PathBuf, QuarantineError> {
+    let (datadir, io_error) = (DataDir::new(&config.mariadb.data_dir), |e| QuarantineError::Io(error_text(e)));
+    let data_bytes = datadir.size_bytes().map_err(io_error)?;
+    let free_bytes = free_disk_bytes(&config.paths.state_dir).unwrap_or_default();
+    // The SST that follows needs about as much space as the current data.
+    if free_bytes <= data_bytes + data_bytes / 10 {
+        return Err(QuarantineError::NotEnoughSpace { data_bytes, free_bytes });
+    }
+    datadir.quarantine(&timestamped_dir_suffix(QUARANTINE_PREFIX, &log::now_rfc3339())).map_err(io_error)
+}
+
+fn abandon_datadir(datadir: &DataDir, options: &AbandonOptions) -> Result<()> {
+    let path = datadir.quarantine(&options.dir_suffix)?;
+    if options.delete {
+        let shown = path.display().to_string();
+        let log_failure = move |e| log::error("data.delete_failed", &[("data", &shown), ("reason", &error_text(e))]);
+        let log_in_thread = log_failure.clone();
+        // Deleting a large directory is slow. If a crash interrupts it, the name marks the rest as abandoned.
+        spawn_thread(move || std::fs::remove_dir_all(path).map_err(|e| log_in_thread(e.into())))
+            .unwrap_or_else(log_failure);
+    }
+    Ok(())
+}

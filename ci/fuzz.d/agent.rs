@@ -6,8 +6,9 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use app::agent::config::AgentConfig;
 use app::agent::server;
-use host::config::{AgentConfig, MemberConfig};
+use host::config::MemberConfig;
 use host::control_socket::{self, ControlReply, ControlRequest};
 use serde_json::json;
 

@@ -7,7 +7,8 @@ use std::process::ExitCode;
 
 use app::bin::{agent, arbitrator, bootstrap, ctl, drain, hook, install, proxy, smoke, start, stream};
 use host::child_command::own_program_command;
-use host::{cli, print_line};
+use host::print_line;
+use tooling::cli;
 
 type ProgramMain = fn() -> ExitCode;
 

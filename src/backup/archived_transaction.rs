@@ -4,9 +4,10 @@ use std::fmt::{self, Display};
 use std::io::Read;
 
 use anyhow::{Result, ensure};
-use galera::binlog::{BinlogCommitId, BinlogEventRole, Gtid, TransactionCounter, TransactionId};
 use galera::timestamp::Timestamp;
-use protocol::backup::binlog_chain::BinlogSegment;
+use galera::transaction_id::{BinlogCommitId, Gtid, TransactionId};
+use operations::backup::binlog::{BinlogEventRole, TransactionCounter};
+use operations::backup::binlog_chain::BinlogSegment;
 
 use crate::binlog_reader::BinlogReader;
 use crate::row_changes::{RowChangeCounter, TableChange};

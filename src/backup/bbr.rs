@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use clap::ValueEnum;
-use host::backup_args::RestorePointArgs;
 use host::print_line;
-use protocol::backup::manifest_and_retention::BackupTrigger;
+use protocol::backup::manifest::BackupTrigger;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
+use tooling::backup_args::RestorePointArgs;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::create;

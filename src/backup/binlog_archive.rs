@@ -1,11 +1,11 @@
 //! Archives this member's binlog by appending segments to the binlog chain of the newest backup.
 
 use anyhow::{Context, Result};
-use galera::binlog::BinlogCommitId;
+use galera::transaction_id::BinlogCommitId;
 use host::seed_and_heartbeat;
 use mysql::Conn;
-use protocol::backup::binlog_chain::{BackupChainPosition, BinlogChainBreak, BinlogSegment, last_commit_in_chain};
-use protocol::backup::manifest_and_retention::StoredBackup;
+use operations::backup::binlog_chain::{BinlogChainBreak, BinlogSegment, last_commit_in_chain};
+use protocol::backup::manifest::{BackupChainPosition, StoredBackup};
 use protocol::backup::member_status::BinlogArchiveState;
 
 use crate::context_and_task_lock::BackupContext;

@@ -13,12 +13,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use galera::binlog::{BINLOG_MAGIC, BinlogCommitId, TransactionId};
 use galera::timestamp::Timestamp;
-use host::progress_meter::{ProgressMeter, WorkUnit};
+use galera::transaction_id::{BinlogCommitId, TransactionId};
 use host::sql::quote_literal;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
+use operations::backup::binlog::BINLOG_MAGIC;
+use tooling::progress_meter::{ProgressMeter, WorkUnit};
 
 use crate::archived_transaction::read_transactions;
 use crate::context_and_task_lock::BackupContext;

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
-use host::backup_args::{BackupCommand, BackupSourceArgs};
-use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
 use host::startup_setup::{self, PathsToPrepare};
 use host::{log, open_file_limit};
-use protocol::backup::manifest_and_retention::BackupTrigger;
+use protocol::backup::manifest::BackupTrigger;
 use protocol::exit_codes::ProgramExit;
+use tooling::backup_args::{BackupCommand, BackupSourceArgs};
+use tooling::cli::{self, DaemonArgs};
 
 use crate::bbr::{self, BbrScript};
 use crate::config::BackupConfig;

@@ -17,7 +17,7 @@ use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::state_store::StateStore;
 use host::{clock, sql};
 use mysql::Conn;
-use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::manifest::StoredBackup;
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure, FinishedBackupTask};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::epoch::EpochHistory;

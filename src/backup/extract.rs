@@ -1,12 +1,12 @@
 //! Extracts a data directory from a backup, without changing the cluster.
 
 use anyhow::{Result, ensure};
-use host::backup_args::RestorePointArgs;
 use host::files::{rename_durably, sync_filesystem};
 use protocol::backup::abandoned_branch::AbandonedBranch;
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::wrap_indented;
+use tooling::backup_args::RestorePointArgs;
 
 use crate::binlog_replay::replay_binlogs;
 use crate::context_and_task_lock::BackupContext;

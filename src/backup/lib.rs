@@ -1,5 +1,5 @@
 //! The `galera-backup` program: full backups, binlog archiving, verification and point-in-time restore.
-//! The decisions are in [`rules`] and [`protocol::backup`].
+//! The decisions are in [`rules`], [`operations::backup`] and [`protocol::backup`].
 //!
 //! | Area | Modules |
 //! |---|---|

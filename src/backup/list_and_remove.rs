@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use host::{cli, print_line};
+use host::print_line;
+use operations::backup::coverage::BackupCoverage;
 use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::manifest_and_retention::StoredBackup;
-use protocol::backup::recovery_window::BackupCoverage;
+use protocol::backup::manifest::StoredBackup;
 use protocol::backup::restore_rules::current_state_uuid_candidates;
 use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 use serde_json::json;
+use tooling::cli;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::output::json::{backup_to_json, recovery_window_to_json};

@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 use galera::timestamp::Timestamp;
-use host::backup_args::TransactionsArgs;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
+use tooling::backup_args::TransactionsArgs;
 
 use crate::archived_transaction::ArchivedTransaction;
 use crate::context_and_task_lock::BackupContext;

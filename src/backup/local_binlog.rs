@@ -6,11 +6,12 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use galera::binlog::{BINLOG_MAGIC, BinlogCommitId, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
+use galera::transaction_id::BinlogCommitId;
 use host::log;
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
+use operations::backup::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
+use operations::backup::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
 
 use crate::binlog_reader::BinlogReader;
 

@@ -7,8 +7,9 @@ use std::fs::File;
 use std::io::{BufWriter, IntoInnerError, Read, Seek, SeekFrom, Write};
 
 use anyhow::{Context, Result, ensure};
-use galera::binlog::{
-    BINLOG_MAGIC, BinlogCommitId, BinlogEventRole, BinlogTransaction, EVENT_HEADER_BYTES, Gtid, TransactionCounter,
+use galera::transaction_id::{BinlogCommitId, Gtid};
+use operations::backup::binlog::{
+    BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, EVENT_HEADER_BYTES, TransactionCounter,
 };
 
 use crate::binlog_reader::BinlogReader;
@@ -119,8 +120,8 @@ pub(crate) fn parse_applied_count(gtid_slave_pos: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use galera::binlog::TransactionId;
     use galera::timestamp::Timestamp;
+    use galera::transaction_id::TransactionId;
 
     use super::*;
     use crate::archived_transaction::ArchivedTransaction;

@@ -23,10 +23,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
-use galera::binlog::BinlogCommitId;
 use galera::timestamp::Timestamp;
-use protocol::backup::binlog_chain::{BinlogSegment, is_segment_expired};
-use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord};
+use galera::transaction_id::BinlogCommitId;
+use operations::backup::binlog_chain::{BinlogSegment, is_segment_expired};
+use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord};
 use protocol::shell_commands::BACKUP_COMMAND;
 use serde::Serialize;
 

@@ -4,17 +4,17 @@
 //! the members stopped; see [`node::coordinator::from_backup`].
 
 use anyhow::Result;
-use host::backup_args::RestoreArgs;
 use host::datadir_and_galera_files::DataDir;
 use host::files::sync_filesystem;
 use host::print_line;
 use node::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
+use operations::backup::coverage::BackupCoverage;
 use protocol::backup::member_status::BackupTask;
-use protocol::backup::recovery_window::BackupCoverage;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use report::pre_bootstrap_recorder::FullReportRecorder;
+use tooling::backup_args::RestoreArgs;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::extract::unpack_and_replay_to_restore_point;

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::thread::JoinHandle;
 
 use anyhow::{Context, Result, anyhow};
-use galera::binlog::BINLOG_MAGIC;
-use protocol::backup::binlog_chain::BinlogSegment;
+use operations::backup::binlog::BINLOG_MAGIC;
+use operations::backup::binlog_chain::BinlogSegment;
 
 use crate::io_guards_and_hashing::{DiskReserveWriter, enlarge_pipe_buffer};
 use crate::repository::{BackupRepository, CHUNK_BYTES};

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::ExitStatus;
 
 use anyhow::{Result, ensure};
-use galera::mariabackup_log::MariabackupSummary;
 use galera::{server_errors, untrusted_log_text};
+use operations::backup::mariabackup_log::MariabackupSummary;
 
 const NO_ERROR_LOGGED: &str = "no error was logged";
 /// The cause of a failure is near the start of the logs that this module reads.

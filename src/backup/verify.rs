@@ -3,9 +3,10 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
-use protocol::backup::manifest_and_retention::{StoredBackup, VerificationResult};
+use operations::backup::coverage::BackupCoverage;
+use protocol::backup::manifest::{StoredBackup, VerificationResult};
 use protocol::backup::member_status::BackupTask;
-use protocol::backup::recovery_window::{BackupCoverage, WindowBreak};
+use protocol::backup::recovery_window::WindowBreak;
 use protocol::exit_codes::ProgramExit;
 
 use crate::context_and_task_lock::BackupContext;

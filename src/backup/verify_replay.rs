@@ -1,11 +1,9 @@
 //! Replays a backup's archived binlogs as part of its verification, and writes the verification's records.
 
 use anyhow::{Error, Result};
-use galera::binlog::{BinlogCommitId, TransactionId};
+use galera::transaction_id::{BinlogCommitId, TransactionId};
 use host::clock;
-use protocol::backup::manifest_and_retention::{
-    ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult,
-};
+use protocol::backup::manifest::{ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult};
 
 use crate::binlog_replay::{ReplayFailed, replay_binlogs};
 use crate::context_and_task_lock::BackupContext;

@@ -5,6 +5,7 @@
 //! - [`forecast`]: predicts the effect of VM, disk, AZ and network failures on the running cluster.
 //! - [`timeline`]: merges the members' error logs and journals into an incident timeline.
 //! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
+//! - [`unfinished_operations`]: lists the operations that maintenance mode interrupts.
 //! - [`backup_summary`]: summarizes the available backups for status output.
 //! - [`consistency_summary`]: summarizes the differences between members, and the last data check.
 
@@ -16,3 +17,4 @@ pub mod forecast;
 pub mod maintenance_exit;
 pub mod status_page;
 pub mod timeline;
+pub mod unfinished_operations;

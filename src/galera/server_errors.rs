@@ -2,7 +2,6 @@
 //!
 //! Callers must first mask client-controlled text with [`crate::untrusted_log_text`].
 
-use crate::rejected_options::parse_rejected_option_name;
 use crate::untrusted_log_text::is_client_echo;
 
 const MAX_MESSAGE_CHARS: usize = 300;
@@ -23,7 +22,7 @@ pub fn error_messages(output: &str) -> impl Iterator<Item = String> {
 }
 
 /// Returns the message of a line that reports an error. The result may contain secrets.
-pub(crate) fn parse_error_line(line: &str) -> Option<&str> {
+pub fn parse_error_line(line: &str) -> Option<&str> {
     // Only the first tag is the level. The rest of the line can quote any text.
     let tagged = line.split_once('[').and_then(|(_, rest)| rest.strip_prefix("ERROR] "));
     // The SST scripts' tools, and the server before it has opened its log, write no level.
@@ -41,6 +40,13 @@ fn redact_and_truncate(message: &str) -> String {
     let kept = end.and_then(|end| message.get(..end)).unwrap_or(message);
     let kept: String = kept.chars().take(MAX_MESSAGE_CHARS).collect();
     if kept.len() < message.len() { format!("{kept} ...") } else { kept }
+}
+
+/// Returns the name of the option that an error message of `mariadbd` rejects.
+pub fn parse_rejected_option_name(message: &str) -> Option<&str> {
+    let unknown = ["unknown variable '", "unknown option '--"].iter().find_map(|marker| message.split_once(marker));
+    let bad_value = || message.rsplit_once("' to '").filter(|_| message.contains("Error while setting value"));
+    unknown.or_else(bad_value)?.1.split(['=', '\'']).next()
 }
 
 #[cfg(test)]

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use galera::grastate::{self, Grastate};
 use galera::gvwstate::{self, SavedView};
-use galera::mariabackup_log;
 use galera::position::Position;
+use galera::prepare_log::missing_tablespaces;
 use galera::release_series::{ReleaseSeries, SERIES_MARKER_FILE, UPGRADE_INFO_FILES};
 use galera::uuid::Uuid;
 use galera::wsrep_recover_and_gcache::{GCACHE_FILE_NAME, parse_gcache_state_uuid};
@@ -119,7 +119,7 @@ impl DataDir {
         }
     }
 
-    pub(crate) fn list_databases(&self) -> std::io::Result<Vec<String>> {
+    pub fn list_databases(&self) -> std::io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.path) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
             other => other?,
@@ -248,11 +248,7 @@ impl DataDir {
             let file = self.path.join(format!("{table}.ibd"));
             !file.exists() && file.parent().is_some_and(Path::exists)
         };
-        mariabackup_log::missing_tablespaces(&String::from_utf8_lossy(&text))
-            .filter(still_missing)
-            .take(20)
-            .map(str::to_owned)
-            .collect()
+        missing_tablespaces(&String::from_utf8_lossy(&text)).filter(still_missing).take(20).map(str::to_owned).collect()
     }
 
     /// Returns up to 20 InnoDB tables whose tablespace file is missing, as `schema/table`.

@@ -1,25 +1,14 @@
-//! Measures the persistent disk: its free space, and what uses the rest.
+//! Measures the persistent disk: its free space, and the size of the binlogs.
 
 use std::fs::{self, DirEntry};
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
 use protocol::rules::binlog_limit::BinlogFile;
-use protocol::types::disk_usage::DiskUsage;
 use protocol::types::observation::HostStatus;
 
-use crate::config::MemberConfig;
-use crate::datadir_and_galera_files::DataDir;
-
 /// Name prefix of the binary log files, from `log_bin` in `my.cnf`.
-const BINLOG_PREFIX: &str = "mysql-bin.";
-const GCACHE_PAGE_PREFIX: &str = "gcache.page.";
-/// The `backup` job's default directory, relative to the persistent disk.
-const BACKUP_DIR: &str = "backups";
-const SCAN_INTERVAL: Duration = Duration::from_secs(10);
+pub const BINLOG_PREFIX: &str = "mysql-bin.";
 
 /// Returns a status with only the size and free space of the file system that contains `dir`.
 pub fn observe_disk_space(dir: &Path) -> HostStatus {
@@ -46,65 +35,8 @@ pub fn list_binlog_files(data_dir: &Path) -> Vec<BinlogFile> {
     files.into_iter().map(|(_, file)| file).collect()
 }
 
-/// Measures [`DiskUsage`] in the background, because there may be many files and the disk may hang.
-#[derive(Debug, Default)]
-pub struct DiskUsageMonitor {
-    latest: Option<DiskUsage>,
-    last_started_at: Option<Instant>,
-    scan_thread: Option<JoinHandle<DiskUsage>>,
-}
-
-impl DiskUsageMonitor {
-    /// Returns the latest measurement without blocking, and starts another one if it is due.
-    pub fn poll(&mut self, config: &MemberConfig) -> Option<DiskUsage> {
-        if let Some(scan) = self.scan_thread.take_if(|scan| scan.is_finished()) {
-            self.latest = scan.join().ok();
-        }
-        if self.scan_thread.is_none() && self.last_started_at.is_none_or(|at| at.elapsed() >= SCAN_INTERVAL) {
-            let data_dir = config.mariadb.data_dir.clone();
-            let backup_dir = config.paths.persistent_disk.as_ref().map(|disk| disk.join(BACKUP_DIR));
-            let scan = move || measure_disk_usage(&data_dir, backup_dir.as_deref());
-            self.scan_thread = std::thread::Builder::new().name("disk-usage".into()).spawn(scan).ok();
-            self.last_started_at = Some(Instant::now());
-        }
-        self.latest
-    }
-}
-
-fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>) -> DiskUsage {
-    let dir_bytes = |dir: &Path| readable_entries(dir).map(|entry| allocated_bytes(&entry)).sum::<u64>();
-    let quarantined = DataDir::new(data_dir).list_quarantined_and_abandoned_dirs();
-    let mut usage = DiskUsage {
-        quarantined_bytes: quarantined.iter().map(|dir| dir_bytes(dir)).sum(),
-        backup_bytes: backup_dir.map_or(0, dir_bytes),
-        ..DiskUsage::default()
-    };
-    for entry in readable_entries(data_dir) {
-        let kind = match entry.file_name().to_string_lossy() {
-            name if name.starts_with(BINLOG_PREFIX) => &mut usage.binlog_bytes,
-            name if name.starts_with(GCACHE_PAGE_PREFIX) => &mut usage.gcache_page_bytes,
-            _ => &mut usage.data_bytes,
-        };
-        *kind += allocated_bytes(&entry);
-    }
-    let used = statvfs(data_dir).map_or(0, |s| s.blocks().saturating_sub(s.blocks_free()) * s.fragment_size());
-    let counted = usage.data_bytes + usage.binlog_bytes + usage.gcache_page_bytes;
-    DiskUsage { other_bytes: used.saturating_sub(counted + usage.quarantined_bytes + usage.backup_bytes), ..usage }
-}
-
-/// Returns the space allocated for a file or a directory tree. Does not follow symlinks.
-fn allocated_bytes(entry: &DirEntry) -> u64 {
-    /// The unit of `st_blocks`.
-    const BLOCK_BYTES: u64 = 512;
-    match entry.metadata() {
-        Ok(metadata) if metadata.is_dir() => readable_entries(&entry.path()).map(|e| allocated_bytes(&e)).sum(),
-        Ok(metadata) => metadata.blocks() * BLOCK_BYTES,
-        // A running server deletes files during the scan.
-        Err(_) => 0,
-    }
-}
-
-fn readable_entries(dir: &Path) -> impl Iterator<Item = DirEntry> + use<> {
+/// Lists the entries of `dir`, and skips whatever cannot be read.
+pub fn readable_entries(dir: &Path) -> impl Iterator<Item = DirEntry> + use<> {
     fs::read_dir(dir).into_iter().flatten().flatten()
 }
 
@@ -117,24 +49,6 @@ mod tests {
             fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
             fs::write(root.join(name), vec![1; kib << 10]).unwrap();
         }
-    }
-
-    #[test]
-    fn files_are_counted_by_kind() {
-        let disk = tempfile::tempdir().unwrap();
-        let files = [
-            ("data/shop/orders.ibd", 64),
-            ("data/mysql-bin.000001", 128),
-            ("data/gcache.page.000000", 192),
-            ("data.quarantined-1/mysql-bin.000001", 256),
-            ("backups/galera/full", 320),
-        ];
-        write_files(disk.path(), &files);
-        let usage = measure_disk_usage(&disk.path().join("data"), Some(&disk.path().join("backups")));
-        assert_eq!(
-            DiskUsage { other_bytes: 0, ..usage }.to_string(),
-            "local backups 320 KiB, quarantined data 256 KiB, gcache pages 192 KiB, binary logs 128 KiB, data 64 KiB"
-        );
     }
 
     #[test]

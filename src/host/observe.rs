@@ -24,8 +24,7 @@ use crate::disk_usage::observe_disk_space;
 use crate::journal::Journal;
 use crate::processes::find_mariadbd;
 use crate::state_store::StateStore;
-use crate::supervisor_poller::UNRESPONSIVE_MESSAGE;
-use crate::{log, rotation_and_idle_sessions, sql};
+use crate::{log, rotation, sql};
 
 pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIdentity {
     MemberIdentity {
@@ -97,7 +96,7 @@ pub fn observe_files_and_processes(
         member_state,
         maintenance: store.load_maintenance(unix_time_secs(), &config.cluster),
         being_deleted: BoshDeleteIntent::load_saved(&config.paths).leave_intent().instance_deleted,
-        out_of_rotation: rotation_and_idle_sessions::is_out_of_rotation(&config.paths.state_dir),
+        out_of_rotation: rotation::is_out_of_rotation(&config.paths.state_dir),
         position_status,
         applied_all_delivered: false,
     }
@@ -163,3 +162,6 @@ fn describe_absent_supervisor(error: &anyhow::Error) -> String {
         _ => format!("galera-start does not answer: {}", error.root_cause()),
     }
 }
+
+/// Reason reported for a supervisor that is running but does not respond.
+pub const UNRESPONSIVE_MESSAGE: &str = "galera-start is running but not responding: its disk may be hung";

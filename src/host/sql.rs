@@ -9,14 +9,13 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use galera::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
 use galera::wsrep::WsrepStatus;
 use mysql::prelude::{FromValue, Queryable};
 use mysql::{Conn, OptsBuilder};
 use protocol::types::observation::SqlProbe;
 
 use crate::admin_port;
-use crate::write_stalls::{MetadataLock, ProcesslistSession};
+use crate::processlist::ProcesslistSession;
 
 /// Timeout for each read or write on a SQL connection.
 pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
@@ -176,18 +175,9 @@ impl SqlProberWithFallbackConnection {
         (sql, result.ok().and_then(|(wsrep, _)| wsrep))
     }
 
-    /// Lists all other sessions from the process list, for [`crate::write_stalls`].
+    /// Lists all other sessions from the process list.
     pub fn list_sessions(&self, socket: &Path, user: &str) -> mysql::Result<Vec<ProcesslistSession>> {
         self.run_query(socket, user, query_sessions)
-    }
-
-    /// Lists the held table metadata locks. Empty if the `metadata_lock_info` plugin is not installed.
-    pub fn list_metadata_locks(&self, socket: &Path, user: &str) -> mysql::Result<Vec<MetadataLock>> {
-        self.run_query(socket, user, query_metadata_locks)
-    }
-
-    pub fn fetch_global_status(&self, socket: &Path, user: &str) -> mysql::Result<GlobalStatus> {
-        self.run_query(socket, user, query_global_status)
     }
 
     /// Makes this server's component primary with `pc.bootstrap`. Galera ignores this in a component that is already
@@ -210,7 +200,8 @@ impl SqlProberWithFallbackConnection {
             .map(Option::unwrap_or_default)
     }
 
-    fn run_query<T>(
+    /// Runs `query` on a new connection, or on the fallback connection if the server rejects new ones.
+    pub fn run_query<T>(
         &self,
         socket: &Path,
         user: &str,
@@ -276,34 +267,9 @@ fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatu
     Ok((WsrepStatus::from_rows(&rows, read_only), at_connection_limit))
 }
 
-fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
-    let mut show = |kind: &str, names: &[&str]| {
-        query_name_value_pairs(
-            connection,
-            &format!("SHOW GLOBAL {kind} WHERE Variable_name IN ('{}')", names.join("', '")),
-        )
-    };
-    let (status, variables) = (show("STATUS", STATUS_NAMES)?, show("VARIABLES", VARIABLE_NAMES)?);
-    Ok(GlobalStatus::from_rows(variables.into_iter().chain(status)))
-}
-
 /// Runs a statement that returns name and value columns, such as `SHOW STATUS`.
 pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::Result<Vec<(String, String)>> {
     connection.query(statement)
-}
-
-/// Formats the process list, one line per session. Statement text is omitted because it may contain user data.
-pub fn format_processlist(connection: &mut Conn) -> mysql::Result<Vec<String>> {
-    type ConnectionRow =
-        (u64, LossyUtf8Column, LossyUtf8Column, Option<LossyUtf8Column>, String, Option<i64>, Option<LossyUtf8Column>);
-    let statement = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE FROM information_schema.PROCESSLIST \
-        ORDER BY TIME DESC LIMIT 500";
-    let rows: Vec<ConnectionRow> = connection.query(statement)?;
-    let line = |(id, LossyUtf8Column(user), LossyUtf8Column(host), db, command, time, state): ConnectionRow| {
-        let (db, time) = (db.map_or("-".into(), |db| db.0), time.unwrap_or_default());
-        format!("{id:>8} {user:<20} {host:<24} {db:<16} {command:<10} {time:>8} s  {}", state.unwrap_or_default().0)
-    };
-    Ok(rows.into_iter().map(line).collect())
 }
 
 fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
@@ -325,41 +291,6 @@ fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession
         .with_corrected_state()
     };
     Ok(rows.into_iter().map(session).collect())
-}
-
-fn query_metadata_locks(connection: &mut Conn) -> mysql::Result<Vec<MetadataLock>> {
-    const ER_UNKNOWN_TABLE: u16 = 1109;
-    let statement = "SELECT THREAD_ID, LOCK_MODE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.METADATA_LOCK_INFO \
-                     WHERE LOCK_TYPE = 'Table metadata lock'";
-    let lock = |row| {
-        let (session_id, mode, LossyUtf8Column(schema), LossyUtf8Column(table)) = mysql::from_row_opt(row).ok()?;
-        Some(MetadataLock { session_id, mode, table: (schema, table) })
-    };
-    match connection.query_map(statement, lock) {
-        // The plugin is not installed. Returning an error would discard the fallback connection.
-        Err(mysql::Error::MySqlError(e)) if e.code == ER_UNKNOWN_TABLE => Ok(Vec::new()),
-        // Return all locks or none: a partial list could make the wrong session look like the only holder.
-        result => Ok(result?.into_iter().collect::<Option<_>>().unwrap_or_default()),
-    }
-}
-
-/// Kills a session if it has been idle for at least `min_idle`. Returns its user name, or `None` if it was not killed.
-pub fn kill_session_if_idle(
-    socket: &Path,
-    user: &str,
-    session: u64,
-    min_idle: Duration,
-) -> mysql::Result<Option<String>> {
-    let mut connection = connect(socket, user)?;
-    // Avoid a prepared statement, because any client can exhaust `max_prepared_stmt_count`.
-    let owner: Option<LossyUtf8Column> = connection.query_first(format!(
-        "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = {session} AND COMMAND = 'Sleep' AND TIME >= {}",
-        min_idle.as_secs()
-    ))?;
-    if owner.is_some() {
-        connection.query_drop(format!("KILL CONNECTION {session}"))?;
-    }
-    Ok(owner.map(|LossyUtf8Column(name)| name))
 }
 
 /// Waits until the server has applied every write set delivered so far (`wsrep_sync_wait`). Fails on timeout.
@@ -418,18 +349,6 @@ pub fn drop_system_tables_locally(socket: &Path, user: &str, tables: &[&str]) ->
         connection.query_drop(&statement)?;
     }
     Ok(())
-}
-
-/// Runs a DDL statement on this member only (rolling schema upgrade). Galera desyncs the member until the statement
-/// ends, even if it fails. Returns `false`, with nothing changed, if the table stays locked for `lock_wait`.
-pub fn run_ddl_with_rsu(socket: &Path, user: &str, statement: &str, lock_wait: Duration) -> mysql::Result<bool> {
-    const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
-    let (mut connection, seconds) = (connect_for_long_statements(socket, user)?, lock_wait.as_secs());
-    connection.query_drop(format!("SET SESSION wsrep_OSU_method = 'RSU', SESSION lock_wait_timeout = {seconds}"))?;
-    match connection.query_drop(statement) {
-        Err(mysql::Error::MySqlError(e)) if e.code == ER_LOCK_WAIT_TIMEOUT => Ok(false),
-        result => result.map(|()| true),
-    }
 }
 
 /// Converts a `mysql` error to the server's or the OS's message, without the crate's variant name.

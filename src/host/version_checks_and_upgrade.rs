@@ -1,6 +1,6 @@
 //! MariaDB version changes: checks before the server starts, and running `mariadb-upgrade` on the system tables.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Stdio};
@@ -9,17 +9,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use galera::release_series::ReleaseSeries;
-use galera::removed_options::{RemovedOptionEffect, find_removed_options};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use protocol::rules::upgrade_check::UpgradeBlocker;
 
 use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
 use crate::datadir_and_galera_files::DataDir;
 use crate::mariadbd::read_server_version;
+use crate::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
-use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::{log, processes};
 
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -59,26 +57,6 @@ pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
         }
         _ => Ok(()),
     }
-}
-
-pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
-    let path = &config.mariadb.defaults_file;
-    fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))
-}
-
-/// Fails if `my.cnf` has an option that MariaDB 11.8 rejects. The server opens the data before it rejects the option,
-/// and a rollback is impossible after that.
-pub fn ensure_my_cnf_valid_for_11_8(config: &MemberConfig) -> Result<()> {
-    if config.mariadb.series < Some(ReleaseSeries::V11_8) {
-        return Ok(());
-    }
-    if let Some((option, effect)) = find_removed_options(&read_my_cnf(config)?)
-        .into_iter()
-        .find(|(_, effect)| *effect == RemovedOptionEffect::FailsStartup)
-    {
-        bail!(UpgradeBlocker::RemovedOption(option, effect));
-    }
-    Ok(())
 }
 
 /// Runs `mariadb-upgrade`, which exits immediately if the data directory is already at this version. Each member runs

@@ -5,7 +5,7 @@
 //!
 //! - [`supervisor`]: `galera-start`, which starts, watches and stops the local `mariadbd`.
 //! - [`coordinator`]: bootstraps the cluster, for the bootstrap errand, an automatic bootstrap or a restore.
-//! - [`bosh_hooks`]: drain and the other BOSH lifecycle hooks of the `mariadb` job.
+//! - [`bosh_hooks`]: drain and the other BOSH lifecycle hooks that stop the `mariadb` job.
 //!
 //! This code can modify a data directory, so it must stay small enough to review and does not depend on the
 //! `diagnostics` crate. Incident reports are plugged in through [`coordinator::IncidentRecorder`].

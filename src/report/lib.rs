@@ -33,12 +33,12 @@ use diagnostics::timeline::{
 };
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
-use host::agent_api::observer::MemberObserver;
 use host::config::MemberConfig;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
+use tooling::observer::MemberObserver;
 
 use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};

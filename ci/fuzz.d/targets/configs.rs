@@ -2,13 +2,12 @@
 
 #![no_main]
 
+use app::agent::config::AgentConfig;
 use app::arbitrator::config::ArbitratorConfig;
+use app::ctl::galera_ctl_yml;
 use app::proxy::config::ProxyConfig;
 use fuzz::{SECRET, disk, mutate, split_input};
-use host::config::{
-    AgentConfig, BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, galera_ctl_yml, has_top_level_key,
-    load,
-};
+use host::config::{BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, has_top_level_key, load};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 
 const KINDS: &[&str] = &["member", "agent", "proxy", "standalone", "arbitrator", "seed", "bootstrap"];

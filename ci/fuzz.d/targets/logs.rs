@@ -3,12 +3,12 @@
 #![no_main]
 
 use diagnostics::timeline::journal::parse_journal_line;
+use diagnostics::timeline::log_events::parse_error_log;
+use diagnostics::timeline::log_node_ids::parse_uuid_prefix;
 use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
 use fuzz::{SECRET, lossy_text, mutate, split_input};
 use galera::garbd_log::GarbdComponent;
-use galera::log_events::parse_error_log;
 use galera::log_markers::*;
-use galera::log_node_ids::parse_uuid_prefix;
 use galera::timestamp::Timestamp;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 use report::member::SecretMasker;

@@ -10,13 +10,14 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use galera::uuid::Uuid;
-use host::agent_api::auth_and_responses::error_response;
-use host::agent_api::credentials::BasicAuthCredentials;
 use host::agent_api::routes::{CloseIdleSessionsBody, DRAIN_CLIENTS_LEASE, DrainClientsBody};
-use host::{log, rotation_and_idle_sessions};
+use host::log;
 use protocol::rules::switchover::ProxyStatus;
 
+use super::idle_sessions::close_idle_sessions;
 use super::server::{AgentState, JsonBody};
+use crate::http::credentials::BasicAuthCredentials;
+use crate::http::responses::error_response;
 
 /// Health check header in which a proxy of this release reports its name and current writer.
 const PROXY_STATUS_HEADER: &str = "x-galera-proxy";
@@ -124,11 +125,7 @@ pub(super) async fn handle_close_idle_connections(
         Ok(Json(body)) => body.max_session_id,
         Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
     };
-    match tokio::task::spawn_blocking(move || {
-        rotation_and_idle_sessions::close_idle_sessions(&agent.member_config.mariadb, max_session_id)
-    })
-    .await
-    {
+    match tokio::task::spawn_blocking(move || close_idle_sessions(&agent.member_config.mariadb, max_session_id)).await {
         Ok(Ok(open)) => Json(open).into_response(),
         Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),
         Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),

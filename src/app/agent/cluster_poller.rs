@@ -17,12 +17,13 @@ use host::journal::Journal;
 use host::log::LogLevel;
 use host::operator_hooks::{self, OperatorHookKind};
 use host::{log, sql};
+use operations::lock_holder_kill;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
-use protocol::rules::lock_holder_kill;
 use protocol::types::observation::{PeerStatus, PollResult};
 use serde_json::json;
 
+use super::idle_sessions::kill_session_if_idle;
 use super::server::ObservationSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -157,12 +158,7 @@ impl ClusterPoller {
     /// Kills a lock-holding session if it is still idle. After a failure, the next poll finds the session again.
     fn kill_idle_session(&self, session: u64) {
         let server = &self.config.mariadb;
-        match sql::kill_session_if_idle(
-            &server.socket,
-            &server.admin_user,
-            session,
-            lock_holder_kill::IDLE_LOCK_TIMEOUT,
-        ) {
+        match kill_session_if_idle(&server.socket, &server.admin_user, session, lock_holder_kill::IDLE_LOCK_TIMEOUT) {
             Ok(Some(user)) => {
                 log::warn("session.killed", &[("session", &session), ("user", &user)]);
                 self.journal.record_event("session.killed", json!({"session": session, "user": user}));

@@ -18,12 +18,12 @@ use diagnostics::status_page::StatusPage;
 use diagnostics::status_page::overview::ClusterOverview;
 use diagnostics::timeline::journal_text::describe_journal_event;
 use galera::timestamp::{Timestamp, format_duration_ms};
-use host::agent_api::auth_and_responses::error_response;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::types::observation::PeerStatus;
 use sha2::{Digest, Sha256};
 
 use super::server::{AgentState, OBSERVATION_TIMED_OUT};
+use crate::http::responses::error_response;
 
 const STYLE: &str = include_str!("../templates/dashboard.css");
 const SCRIPT: &str = include_str!("../templates/dashboard.js");

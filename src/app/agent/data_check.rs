@@ -11,13 +11,13 @@ use axum::routing::post;
 use axum::{Json, Router};
 use consistency::data_check::api::{READ_ROUTE, RESULT_ROUTE, ReadBody, ResultBody};
 use consistency::data_check::{apply_result, run_read};
-use host::agent_api::auth_and_responses::{error_response, json_response};
 use host::agent_api::routes::AcceptedResponse;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::server::{AgentState, JsonBody};
+use crate::http::responses::{error_response, json_response};
 
 /// A request can contain 250 keys of 3 KiB, in hexadecimal.
 const MAX_BODY_BYTES: usize = 2 * 1024 * 1024;

@@ -8,9 +8,9 @@ use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use axum::response::Response;
 use consistency::definitions::DefinitionsRequest;
-use host::agent_api::auth_and_responses::{error_response, json_response};
 
 use super::server::AgentState;
+use crate::http::responses::{error_response, json_response};
 
 pub(super) async fn handle_definitions(
     State(agent): State<Arc<AgentState>>,

@@ -8,12 +8,12 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use galera::gvwstate::SavedView;
-use host::agent_api::auth_and_responses::error_response;
 use host::agent_api::routes::{AcceptedResponse, EvictionBody};
 use host::{eviction, log};
 use serde::Serialize;
 
 use super::server::{AgentState, JsonBody};
+use crate::http::responses::error_response;
 
 pub(super) async fn handle_prepare(State(agent): State<Arc<AgentState>>, body: JsonBody<EvictionBody>) -> Response {
     run_step(body, move |view| {

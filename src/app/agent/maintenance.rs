@@ -10,7 +10,6 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use diagnostics::maintenance_exit::end_expired_maintenance_and_prune_operations;
-use host::agent_api::auth_and_responses::error_response;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
 use host::clock::unix_time_secs;
@@ -24,6 +23,7 @@ use protocol::types::maintenance::{LocalMaintenanceRecords, MaintenanceRecord, M
 use serde_json::json;
 
 use super::server::{AgentState, JsonBody, forward_to_supervisor};
+use crate::http::responses::error_response;
 
 /// Interval at which the other agents are polled for newer maintenance records.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(4);

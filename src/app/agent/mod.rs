@@ -2,9 +2,10 @@
 //! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `docs/src/reference/openapi.yaml`
 //! describes the routes.
 //!
+//! - [`config`]: the configuration file.
 //! - [`server`]: routing, the observer thread, health checks and command forwarding.
 //! - `cluster_poller`, `fallback_health`: background threads that poll the other members.
-//! - `client_drain`, `maintenance`: client draining for switchovers, and maintenance mode records.
+//! - `client_drain`, `idle_sessions`, `maintenance`: client draining for switchovers, and maintenance mode records.
 //! - `causal_read`, `eviction`: the proxies' catch-up check, and the eviction of a peer's crashed server.
 //! - `metrics`, `dashboard`, `report`, `relay`: read-only endpoints.
 //! - `data_check`: checksums and results for `galera-ctl check-data`.
@@ -14,11 +15,13 @@ mod causal_read;
 mod cf_compat;
 mod client_drain;
 mod cluster_poller;
+pub mod config;
 mod dashboard;
 mod data_check;
 mod definitions;
 mod eviction;
 mod fallback_health;
+mod idle_sessions;
 mod maintenance;
 mod metrics;
 mod relay;

@@ -7,12 +7,12 @@ use std::time::Duration;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use host::agent_api::auth_and_responses::{error_response, json_response};
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::relay_query;
 use protocol::types::observation::PeerStatus;
 
 use super::server::AgentState;
+use crate::http::responses::{error_response, json_response};
 
 /// Timeout for the relayed request. Must be shorter than the time that the client has left after its direct attempt.
 const RELAY_TIMEOUT: Duration = Duration::from_millis(1500);

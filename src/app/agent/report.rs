@@ -13,13 +13,13 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::timestamp::Timestamp;
-use host::agent_api::auth_and_responses::error_response;
 use host::agent_api::routes;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 use super::server::AgentState;
+use crate::http::responses::error_response;
 use report::member::{
     CollectionStopped, DEFAULT_REPORT_WINDOW, MAX_MEMBER_REPORT_BYTES, MemberReportCollector, ReportChunk,
     ReportWindowAndLimit,

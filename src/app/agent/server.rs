@@ -19,39 +19,41 @@ use consistency::definitions::{self, DefinitionMonitor};
 use consistency::errand;
 use consistency::schedule::spawn_scheduler;
 use consistency::store::ConsistencyStore;
-use galera::global_status::GlobalStatus;
 use galera::position::Position;
-use host::agent_api::accept_loop_and_limits::serve_connections;
-use host::agent_api::auth_and_responses::{error_response, json_response, require_auth};
-use host::agent_api::credentials::BasicAuthCredentials;
-use host::agent_api::observer::MemberObserver;
 use host::agent_api::routes::{
     self, AcceptedResponse, BootstrapIntentBody, FenceBody, PeerDepartedBody, ReplicationCheckBody,
     ReplicationCheckResponse, StartBody, StopBody, UnfenceBody,
 };
-use host::agent_api::tls::TlsOrPlaintextAcceptor;
-use host::config::{AgentConfig, MemberConfig};
+use host::config::MemberConfig;
 use host::control_socket::{self, ControlReply, ControlRequest};
 use host::eviction::clear_completed_eviction;
 use host::log::LogLevel;
 use host::{log, seed_and_heartbeat, sql};
+use operations::global_status::GlobalStatus;
+use operations::stall_damping::WriteStallDamper;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::divergence::data_rank;
 use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
-use protocol::rules::stall_damping::WriteStallDamper;
 use protocol::types::fence::Fence;
 use protocol::types::observation::{Observation, SqlProbe};
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use tooling::observer::MemberObserver;
 
 use super::causal_read::CausalReader;
 use super::client_drain::{self, ProxyStatusAndDrainTracker};
 use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
+use super::config::AgentConfig;
 use super::fallback_health::{BetterPeerMonitor, ServingPeerMonitor};
 use super::maintenance::{self, MaintenanceManager};
 use super::{cf_compat, dashboard, data_check, eviction, metrics, relay, report};
+use crate::http::auth::require_auth;
+use crate::http::connections::serve_connections;
+use crate::http::credentials::BasicAuthCredentials;
+use crate::http::responses::{error_response, json_response};
+use crate::http::tls::TlsOrPlaintextAcceptor;
 
 /// Maximum interval between observations. A request can trigger one sooner.
 const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);

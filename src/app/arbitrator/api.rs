@@ -11,16 +11,17 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::garbd_log::GarbdComponent;
-use host::agent_api::accept_loop_and_limits::serve_connections;
-use host::agent_api::auth_and_responses::{self, error_response, json_response};
-use host::agent_api::credentials::BasicAuthCredentials;
 use host::agent_api::routes::{ARBITRATOR, METRICS};
-use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use protocol::types::arbitrator::ArbitratorStatus;
 use tokio::net::TcpListener;
 
 use super::config::ArbitratorConfig;
 use super::supervisor::SharedArbitratorStatus;
+use crate::http::auth;
+use crate::http::connections::serve_connections;
+use crate::http::credentials::BasicAuthCredentials;
+use crate::http::responses::{error_response, json_response};
+use crate::http::tls::TlsOrPlaintextAcceptor;
 use crate::metrics::catalog;
 use crate::metrics::writer::{IdentityLabels, MetricsWriter};
 
@@ -62,7 +63,7 @@ fn routes(state: Arc<ArbitratorApiState>) -> Router {
 }
 
 async fn require_auth(State(state): State<Arc<ArbitratorApiState>>, request: Request, next: Next) -> Response {
-    auth_and_responses::require_auth(&state.credentials, request, next).await
+    auth::require_auth(&state.credentials, request, next).await
 }
 
 /// Answers a health check with `voting` or `not-voting`. Authenticated clients also get the reason for not voting.

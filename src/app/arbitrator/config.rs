@@ -3,9 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use host::config::{AgentClientConfig, Config, ListenAddress, ListenTls};
+use host::config::{AgentClientConfig, Config, ListenTls};
 use protocol::types::cluster_topology::{Arbitrator, ClusterTopology};
 use serde::Deserialize;
+
+use crate::agent::config::ListenAddress;
 
 /// The contents of `galera-arbitrator.yml`.
 #[derive(Debug, Clone, Deserialize)]

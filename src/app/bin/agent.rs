@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Parser;
-use host::cli::{self, DaemonArgs};
-use host::config::galera_ctl_yml::{self, MemberOrCtlConfig};
-use host::config::{self, AgentConfig, MemberConfig};
+use host::config::{self, MemberConfig};
 use host::daemon::Daemon;
 use host::log;
 use host::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
+use tooling::cli::{self, DaemonArgs};
 
+use crate::agent::config::AgentConfig;
 use crate::agent::server;
+use crate::ctl::galera_ctl_yml::{self, MemberOrCtlConfig};
 
 /// Time allowed for `--stop`. Short, because the agent has no work to finish.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError};
 use host::daemon::Daemon;
 use host::startup_setup::{self, PathsToPrepare};
 use host::{log, signals};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::arbitrator::ArbitratorStatus;
+use tooling::cli::{self, DaemonArgs};
 
 use crate::arbitrator::config::ArbitratorConfig;
 use crate::arbitrator::{api, supervisor};

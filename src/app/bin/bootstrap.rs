@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use host::cli;
 use host::config::{self, BootstrapConfig};
 use host::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
+use tooling::cli;
 
 use crate::ctl::bootstrap::BootstrapArgs;
 

@@ -8,11 +8,11 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};
-use host::cli::{self, examples};
-use host::config::{ConfigError, MemberConfig, galera_ctl_yml};
+use host::config::{ConfigError, MemberConfig};
 use host::startup_setup::{self, PathsToPrepare};
 use nix::unistd::Uid;
 use protocol::exit_codes::ProgramExit;
+use tooling::cli::{self, examples};
 
 use crate::ctl::backup::BackupArgs;
 use crate::ctl::bootstrap::BootstrapArgs;
@@ -29,7 +29,7 @@ use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
 use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};
 use crate::ctl::timeline::TimelineArgs;
-use crate::ctl::{JsonArgs, local_status, upgrade_check, vm_checks};
+use crate::ctl::{JsonArgs, galera_ctl_yml, local_status, upgrade_check, vm_checks};
 
 const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
 

@@ -8,9 +8,10 @@ use clap::Parser;
 use host::config::{self, MemberConfig};
 use host::startup_setup::{self, PathsToPrepare};
 use host::unconfigured_job::UnconfiguredJob;
-use host::{cli, log, startup_failure_log};
+use host::{log, startup_failure_log};
 use node::bosh_hooks::{drain, unconfigured};
 use protocol::exit_codes::ProgramExit;
+use tooling::cli;
 
 /// BOSH drain hook: checks that the cluster can do without this member, asks galera-start to stop mariadbd gracefully,
 /// and waits until it has exited.

@@ -11,14 +11,16 @@ use host::config::{self, MemberConfig, SeedConfig};
 use host::mariadbd::CancellableJobProgress;
 use host::startup_setup::PathsToPrepare;
 use host::unconfigured_job::UnconfiguredJob;
-use host::{cli, log, option_check, print_line, startup_setup, version_checks_and_upgrade};
+use host::{log, print_line, startup_setup, version_checks_and_upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
-use node::bosh_hooks::{leave_refusal, post_start, post_stop, unconfigured};
+use node::bosh_hooks::{leave_refusal, post_stop, unconfigured};
 use node::supervisor;
+use operations::cluster_rename::check_cluster_name;
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::cluster_rename::check_cluster_name;
+use tooling::cli;
 
-use crate::post_deploy;
+use crate::option_check::{self, ensure_my_cnf_valid_for_11_8};
+use crate::{post_deploy, post_start};
 
 /// Runs a BOSH lifecycle hook of the mariadb job.
 ///
@@ -75,7 +77,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         BoshHook::PreStart => {
             startup_setup::ensure_sst_programs_installed(&config)?;
             version_checks_and_upgrade::ensure_no_downgrade(&config)?;
-            version_checks_and_upgrade::ensure_my_cnf_valid_for_11_8(&config)?;
+            ensure_my_cnf_valid_for_11_8(&config)?;
             option_check::ensure_options_accepted(&config)?;
             if let Err(refusal) = check_cluster_name(&config.cluster.name, &AgentClient::poll_peers(&config, false)) {
                 bail!("{refusal}");

@@ -8,13 +8,13 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Command, CommandFactory, Parser};
-use host::cli;
 use host::files::write_atomically;
-use host::man_and_completions::write_man_pages_and_completions;
 use host::safe_path::{self, SafeDirLookup};
 use protocol::exit_codes::ProgramExit;
+use tooling::cli;
 
 use super::ctl;
+use crate::shell_help::write_man_pages_and_completions;
 
 const CTL_PATH: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl";
 /// Loads the completions without the bash-completion package. Every login shell reads this file, so it is POSIX sh.

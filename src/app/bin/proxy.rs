@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Parser;
-use host::cli::{self, DaemonArgs};
 use host::daemon::Daemon;
 use host::processes::find_top_level_process;
 use host::startup_setup::{self, PathsToPrepare};
 use host::unconfigured_job::UnconfiguredJob;
 use host::{config, log, open_file_limit};
 use protocol::exit_codes::ProgramExit;
+use tooling::cli::{self, DaemonArgs};
 
 use crate::proxy::config::ProxyConfig;
 use crate::proxy::peer_acl::PeerAclUpdater;

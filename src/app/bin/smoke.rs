@@ -4,9 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
+use host::config;
 use host::startup_setup::{self, PathsToPrepare};
-use host::{cli, config};
 use protocol::exit_codes::ProgramExit;
+use tooling::cli;
 
 use crate::smoke;
 use crate::smoke::config::SmokeConfig;

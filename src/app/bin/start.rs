@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Parser;
-use host::cli::{self, DaemonArgs};
 use host::config::{self, MemberConfig, SeedConfig};
 use host::daemon::Daemon;
 use host::{log, open_file_limit, startup_setup};
@@ -12,6 +11,7 @@ use node::bosh_hooks::unconfigured;
 use node::supervisor;
 use protocol::exit_codes::ProgramExit;
 use report::pre_bootstrap_recorder::FullReportRecorder;
+use tooling::cli::{self, DaemonArgs};
 
 /// Supervises this VM's mariadbd: starts it without risking committed data, monitors it, and stops it.
 ///

@@ -4,8 +4,9 @@ use std::io::{stdin, stdout};
 use std::process::ExitCode;
 
 use clap::Parser;
-use host::{cli, sst_compress_and_repair};
+use host::sst_compress_and_repair;
 use protocol::exit_codes::ProgramExit;
+use tooling::cli;
 
 /// Compresses or decompresses an SST stream from standard input to standard output.
 ///

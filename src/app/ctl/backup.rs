@@ -4,10 +4,10 @@ use std::os::unix::process::CommandExt;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use host::backup_args::{BackupCommand, BackupSourceArgs};
 use host::child_command::own_program_command;
 use host::config::ConfigError;
 use protocol::exit_codes::ProgramExit;
+use tooling::backup_args::{BackupCommand, BackupSourceArgs};
 
 use super::vm_checks;
 

@@ -7,10 +7,11 @@ use clap::Args;
 use diagnostics::forecast::forecast_failures;
 use diagnostics::forecast::render::{render_forecast_json, render_forecast_page};
 use host::agent_api::client::AgentClient;
-use host::config::galera_ctl_yml::ClusterClientConfig;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::Member;
+
+use super::galera_ctl_yml::ClusterClientConfig;
 
 /// Options of `galera-ctl forecast`.
 #[derive(Debug, Clone, Args)]

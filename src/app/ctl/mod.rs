@@ -6,6 +6,8 @@
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
 //!   `member`), [`rolling`] (`restart`, `repair`, `schema`).
 //! - Run another program: [`backup`], [`sql`].
+//!
+//! [`galera_ctl_yml`] loads the configuration.
 
 pub mod backup;
 pub mod bootstrap;
@@ -13,6 +15,7 @@ pub mod check_data;
 pub mod check_data_errand;
 pub mod events;
 pub mod forecast;
+pub mod galera_ctl_yml;
 pub mod local_status;
 pub mod maintenance;
 pub mod rejoin;
@@ -29,9 +32,9 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use galera::timestamp::Timestamp;
-use host::cli::{find_member, parse_duration, parse_timestamp};
 use host::config::ConfigError;
 use protocol::types::cluster_topology::ClusterTopology;
+use tooling::cli::{find_member, parse_duration, parse_timestamp};
 
 use ::report::member::DEFAULT_REPORT_WINDOW;
 

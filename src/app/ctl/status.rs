@@ -10,11 +10,12 @@ use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose
 use diagnostics::status_page::overview::ClusterOverview;
 use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, summary};
 use host::agent_api::client::AgentClient;
-use host::config::galera_ctl_yml::ClusterClientConfig;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::sanitize_for_terminal;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
+
+use super::galera_ctl_yml::ClusterClientConfig;
 
 /// Delay before the confirming poll. Must cover both `evs.suspect_timeout` and an agent's observation interval.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);

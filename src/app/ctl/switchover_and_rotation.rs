@@ -10,14 +10,14 @@ use host::agent_api::proxy_drain::{
     drain_finished_message, drain_started_message, fetch_proxy_statuses, wait_for_proxies_and_close_sessions,
     wait_for_proxies_until, wait_for_proxy_statuses, wait_for_successor, with_members_draining,
 };
-use host::cli::{examples, find_member, parse_duration};
 use host::config::MemberConfig;
-use host::{print_line, rotation_and_idle_sessions};
+use host::{print_line, rotation};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
+use tooling::cli::{examples, find_member, parse_duration};
 
 use super::LocalMemberArgs;
 
@@ -69,7 +69,7 @@ impl MemberSubcommand {
         member.ensure_is_local(&config.cluster, &config.instance)?;
         let (local, client) = (config.self_and_peers()?.0, AgentClient::from_config(config));
         let set_out = |out| {
-            rotation_and_idle_sessions::set_out_of_rotation(&config.paths.state_dir, out)?;
+            rotation::set_out_of_rotation(&config.paths.state_dir, out)?;
             // Force a fresh observation, because the agent answers health checks from the latest one.
             client.poll_members(&[local]);
             anyhow::Ok(())
@@ -89,7 +89,7 @@ impl MemberSubcommand {
         // Drain only behind this release's proxies. Otherwise a disconnected client would just reconnect to this
         // member.
         if sql_is_open
-            && !rotation_and_idle_sessions::is_out_of_rotation(&config.paths.state_dir)
+            && !rotation::is_out_of_rotation(&config.paths.state_dir)
             && !fetch_proxy_statuses(&client, local)?.is_empty()
         {
             with_members_draining(&client, &[local], || {

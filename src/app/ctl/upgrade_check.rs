@@ -4,14 +4,16 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::{MariaDbConfig, MemberConfig};
 use host::sql::{self, LossyUtf8Column};
-use host::{log, print_line, version_checks_and_upgrade};
+use host::{log, print_line};
 use mysql::prelude::Queryable;
+use operations::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
-use protocol::rules::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::schema_fingerprint::TableCountWithExamples;
 use serde_json::json;
+
+use crate::option_check::read_my_cnf;
 
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
@@ -23,7 +25,7 @@ pub fn run_upgrade_check(config: &MemberConfig, json: bool) -> Result<ProgramExi
     let server = query_server_facts(&config.mariadb)
         .map_err(|e| log::warn("server.query_failed", &[("reason", &sql::to_readable_error(e))]))
         .ok();
-    let blockers = find_upgrade_blockers(&peers, &version_checks_and_upgrade::read_my_cnf(config)?, server.as_ref());
+    let blockers = find_upgrade_blockers(&peers, &read_my_cnf(config)?, server.as_ref());
     let pending = members_to_upgrade(&peers);
     if json {
         let reasons: Vec<String> = blockers.iter().map(ToString::to_string).collect();

@@ -267,7 +267,7 @@ pub const SERVER_METRICS: &[(&str, Metric)] = server_variables! {
 
 #[cfg(test)]
 mod tests {
-    use galera::global_status::{STATUS_NAMES, VARIABLE_NAMES};
+    use operations::global_status::{STATUS_NAMES, VARIABLE_NAMES};
 
     use super::*;
 

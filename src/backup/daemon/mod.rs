@@ -13,9 +13,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
-use host::{backup_status_file, clock, log};
-use protocol::backup::binlog_chain::BinlogSegment;
-use protocol::backup::manifest_and_retention::{StoredBackup, is_in_future};
+use host::{clock, log};
+use operations::backup::binlog_chain::BinlogSegment;
+use operations::backup::retention::is_in_future;
+use protocol::backup::manifest::StoredBackup;
 use protocol::backup::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
 };
@@ -23,6 +24,7 @@ use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
+use tooling::backup_status_file;
 
 use crate::binlog_archive;
 use crate::context_and_task_lock::BackupContext;

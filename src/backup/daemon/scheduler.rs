@@ -11,9 +11,10 @@ use galera::timestamp::Timestamp;
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::child_command::own_program_command;
 use host::{clock, log, sql};
-use protocol::backup::manifest_and_retention::StoredBackup;
+use operations::backup::coverage::BackupCoverage;
+use protocol::backup::manifest::StoredBackup;
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
-use protocol::backup::recovery_window::{BackupCoverage, RecoveryWindow, WindowBreak};
+use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::exit_codes::ProgramExit;
 
 use super::BackupDaemon;

@@ -1,7 +1,7 @@
 //! The daemon's copy of the list of archived binlog segments. A week of binlogs can have 60,000 segments, which are too
 //! many to list in every poll.
 
-use protocol::backup::binlog_chain::BinlogSegment;
+use operations::backup::binlog_chain::BinlogSegment;
 
 /// An object store returns this many keys per request. The daemon spends about one request per poll on segments.
 const SEGMENTS_PER_POLL: usize = 1000;

@@ -1,8 +1,9 @@
 //! The `--json` output of `galera-ctl backup`. Times are RFC 3339 in UTC.
 
 use galera::timestamp::Timestamp;
-use protocol::backup::manifest_and_retention::{StoredBackup, VerificationResult};
-use protocol::backup::recovery_window::{BackupReach, RecoveryWindow, WindowBreak};
+use operations::backup::coverage::BackupReach;
+use protocol::backup::manifest::{StoredBackup, VerificationResult};
+use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 use serde_json::{Value, json};
 
 use crate::archived_transaction::ArchivedTransaction;

@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 
 use galera::uuid::Uuid;
 use host::print_line;
-use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
-use protocol::backup::recovery_window::{BackupReach, RecoveryWindow, WindowBreak};
+use operations::backup::coverage::BackupReach;
+use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::schema_fingerprint::TableCountWithExamples;

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use galera::timestamp::format_duration_ms;
 use protocol::backup::abandoned_branch::AbandonedBranch;
-use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
+use protocol::backup::manifest::{BackupManifest, StoredBackup};
 use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::backup::restore_rules::{
     cluster_state_uuid, data_discarded_by_restore, disk_bytes_for_restore, possibly_serving_members,

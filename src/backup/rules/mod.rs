@@ -1,4 +1,5 @@
 //! Pure decisions that only `galera-backup` needs. Rules shared with other programs are in [`protocol::backup`].
+//! Binlog chains, coverage and retention are in [`operations::backup`].
 //!
 //! - [`task_assignment_and_schedule`]: which member takes, verifies and archives, and when.
 //! - [`recovery_target`]: which archived transactions a restore applies.

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
 
-use galera::binlog::{BinlogCommitId, TransactionId};
 use galera::timestamp::Timestamp;
-use protocol::backup::binlog_chain::{BackupChainPosition, BinlogSegment};
-use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
-use protocol::backup::recovery_window::{BackupCoverage, RecoveryWindow};
+use galera::transaction_id::{BinlogCommitId, TransactionId};
+use operations::backup::binlog_chain::BinlogSegment;
+use operations::backup::coverage::BackupCoverage;
+use protocol::backup::manifest::{BackupChainPosition, BackupManifest, StoredBackup};
+use protocol::backup::recovery_window::RecoveryWindow;
 
 use crate::archived_transaction::ArchivedTransaction;
 

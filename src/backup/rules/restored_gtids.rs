@@ -1,6 +1,6 @@
 //! Tracks the GTIDs of the transactions in restored data. Replay does not need them, but replicas do.
 
-use galera::binlog::Gtid;
+use galera::transaction_id::Gtid;
 
 /// Sequence numbers above this are not continued, because the counter would soon wrap around to 0. Only a client that
 /// sets `wsrep_gtid_seq_no` can reach them.

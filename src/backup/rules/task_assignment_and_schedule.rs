@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
+use operations::backup::retention::is_in_future;
 use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::manifest_and_retention::{BackupManifest, BackupTrigger, StoredBackup, is_in_future};
+use protocol::backup::manifest::{BackupManifest, BackupTrigger, StoredBackup};
 use protocol::backup::member_status::{
     BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
 };

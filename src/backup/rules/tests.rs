@@ -8,18 +8,19 @@ mod state_uuids;
 use std::time::Duration;
 
 use diagnostics::diagnosis::diagnose;
-use galera::binlog::{BinlogCommitId, BinlogTransaction, Gtid};
 use galera::position::Position;
 use galera::table_test::check_all_rows;
 use galera::timestamp::Timestamp;
+use galera::transaction_id::{BinlogCommitId, Gtid};
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
-use protocol::backup::binlog_chain::{
-    BackupChainPosition, BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain,
-    segments_to_replay,
+use operations::backup::binlog::BinlogTransaction;
+use operations::backup::binlog_chain::{
+    BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain, segments_to_replay,
 };
-use protocol::backup::manifest_and_retention::{
-    BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
+use operations::backup::retention::expired_backups;
+use protocol::backup::manifest::{
+    BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult,
 };
 use protocol::backup::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,

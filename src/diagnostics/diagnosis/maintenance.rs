@@ -2,7 +2,7 @@
 
 use protocol::maintenance::{
     ActionInitiator, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
-    check_maintenance_allows_start, copy_peers_with_maintenance_off, unfinished_operations,
+    check_maintenance_allows_start, copy_peers_with_maintenance_off,
 };
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
@@ -13,6 +13,7 @@ use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
 use super::warning::ClusterWarning;
 use super::{diagnose, is_member_healthy};
+use crate::unfinished_operations::unfinished_operations;
 
 fn cluster_maintenance(snapshot: &ClusterSnapshot) -> ClusterMaintenance {
     ClusterMaintenance::from_observations(snapshot.observations.iter().copied())

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use galera::log_events::{ErrorLogEntry, ErrorLogEvent};
 use galera::log_markers::log_markers_of_last_run;
 use galera::wsrep::WsrepStatus;
 use protocol::state::MemberState;
@@ -19,6 +18,7 @@ use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPo
 use protocol::types::process_and_crashes::{CrashStats, ServerProcess};
 
 use super::ParsedErrorLog;
+use super::log_events::{ErrorLogEntry, ErrorLogEvent};
 use super::member_names::MemberNameIndex;
 use super::state_intervals::{MariadbdIntervalState, MemberHistory};
 use crate::diagnosis::{

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use galera::log_node_ids::parse_uuid_prefix;
-
+use super::log_node_ids::parse_uuid_prefix;
 use super::{LogSource, ParsedErrorLog, TimelineContext};
 
 /// Lookup tables from Galera node UUIDs, addresses and log files to member names.

@@ -5,6 +5,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`journal`], [`journal_text`] | Parsing and describing journal events |
+//! | [`log_events`], [`log_node_ids`] | Parsing the error log |
 //! | `journald` | Removing journald and syslog prefixes |
 //! | `member_names` | Member names for Galera node UUIDs and addresses |
 //! | `signals`, `state_intervals` | Each member's state over time |
@@ -20,6 +21,8 @@ pub mod journal_text;
 mod journald;
 mod json;
 mod log_diagnosis;
+pub mod log_events;
+pub mod log_node_ids;
 mod member_names;
 #[cfg(test)]
 mod outage_tests;
@@ -33,13 +36,13 @@ mod tests;
 mod text;
 mod write_availability;
 
-use galera::log_events::{ErrorLogEntry, ErrorLogEvent, parse_error_log};
-use galera::log_node_ids::LoggedNodeIds;
 use galera::timestamp::Timestamp;
 use galera::untrusted_log_text::copy_with_client_text_masked;
 use protocol::types::cluster_topology::ClusterTopology;
 
 use self::captions::describe_view;
+use self::log_events::{ErrorLogEntry, ErrorLogEvent, parse_error_log};
+use self::log_node_ids::LoggedNodeIds;
 use self::member_names::MemberNameIndex;
 use self::outages::{Outage, OutageFinder};
 use self::signals::LaneSignals;

@@ -1,10 +1,10 @@
 //! Reduces error logs, journals and live observations to *signals*: the facts from which states and outages are derived.
 
-use galera::log_events::{ErrorLogEntry, ErrorLogEvent};
 use galera::timestamp::Timestamp;
 use serde_json::Value;
 
 use super::journal_text::json_value_to_text;
+use super::log_events::{ErrorLogEntry, ErrorLogEvent};
 use super::{LiveServerState, LiveServerStatus};
 
 /// Members log the same view change within this time of each other. It also covers a small clock skew.

@@ -1,7 +1,5 @@
 //! Loads and validates the YAML configuration files. Unknown keys are rejected, errors name the key's path, and
-//! defaults come from the BOSH job specs. [`galera_ctl_yml`] covers `galera-ctl.yml`.
-
-pub mod galera_ctl_yml;
+//! defaults come from the BOSH job specs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -87,7 +85,8 @@ fn parse_yaml(text: &str) -> Result<serde_json::Value, String> {
     })
 }
 
-fn parse<C: Config>(text: &str) -> Result<C, String> {
+/// Parses and validates the text of a configuration file. Programs use [`load`], which also checks the path.
+pub fn parse<C: Config>(text: &str) -> Result<C, String> {
     // Parse in two steps, because the YAML parser alone does not report the path of an invalid key.
     let tree = parse_yaml(text)?;
     // Serde's error for a non-mapping would quote the whole file.
@@ -366,7 +365,7 @@ impl AgentClientConfig {
     }
 
     /// Returns an empty client configuration, for commands that never contact an agent.
-    pub(crate) fn placeholder() -> AgentClientConfig {
+    pub fn placeholder() -> AgentClientConfig {
         AgentClientConfig {
             port: 0,
             username: String::new(),
@@ -459,39 +458,6 @@ impl Config for SeedConfig {
     }
 }
 
-/// Contents of `galera-agent.yml`, the agent's configuration.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct AgentConfig {
-    /// Path of the local member's `member.yml`.
-    pub member: PathBuf,
-    /// Name of the BOSH deployment, for the `deployment` label of the metrics.
-    #[serde(default)]
-    pub deployment: String,
-    pub listen: ListenAddress,
-    pub username: String,
-    pub password: Secret,
-    /// Old password that the agent still accepts during a password rotation.
-    #[serde(default)]
-    pub previous_password: Option<Secret>,
-    /// Whether the health check reports a donor as healthy.
-    pub available_when_donor: bool,
-    /// Whether the health check reports a read-only server as healthy.
-    pub available_when_read_only: bool,
-    #[serde(default)]
-    pub data_check: DataCheckConfig,
-    /// TLS settings for the agent's port; `None` means plain HTTP.
-    #[serde(default)]
-    pub tls: Option<ListenTls>,
-    /// Directory for the agent's pid file and lock.
-    pub run_dir: PathBuf,
-    pub log_dir: PathBuf,
-    /// Files with secrets, which are made unreadable to other users at startup.
-    pub private_files: Vec<PathBuf>,
-    /// Unix user that the agent runs as.
-    pub user: String,
-}
-
 /// Settings of the data checks that the agent starts automatically.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -500,14 +466,6 @@ pub struct DataCheckConfig {
     pub schedule: String,
     /// 0 means unlimited.
     pub rows_per_second: u64,
-}
-
-/// IP address and TCP port on which the agent listens.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ListenAddress {
-    pub address: std::net::IpAddr,
-    pub port: u16,
 }
 
 /// Server-side TLS settings for a listening port.
@@ -528,12 +486,6 @@ impl ListenTls {
     /// Returns the paths of the certificate, the key and the client CA.
     pub fn files(&self) -> Vec<PathBuf> {
         [&self.certificate, &self.private_key].into_iter().chain(&self.client_ca).cloned().collect()
-    }
-}
-
-impl Config for AgentConfig {
-    fn validation_error(&self) -> Option<String> {
-        self.password.reveal().is_empty().then(|| "password: expected a password, found an empty string".into())
     }
 }
 

@@ -4,14 +4,12 @@
 //! - [`leave_gate`]: the check, shared by `pre-stop` and drain, that the cluster can spare this member.
 //! - [`drain`]: stops the member.
 //! - [`post_stop`]: verifies that no process is left.
-//! - [`post_start`]: waits until the member serves clients.
 //! - [`unconfigured`]: replaces the stop hooks if the configuration cannot be loaded.
 //! - [`leave_refusal`]: the refusal message of `pre-stop` and drain.
 
 pub mod drain;
 pub mod leave_gate;
 pub mod leave_refusal;
-pub mod post_start;
 pub mod post_stop;
 pub mod unconfigured;
 
@@ -55,7 +53,7 @@ impl ClusterJoinProgressTracker {
     }
 
     /// Returns the time of the latest progress by any member, relative to the creation of this tracker.
-    fn last_progress_at(&self) -> Duration {
+    pub fn last_progress_at(&self) -> Duration {
         self.by_member.values().map(StartupProgressTracker::last_progress_at).max().unwrap_or_default()
     }
 

@@ -5,10 +5,10 @@
 
 use std::fmt::{self, Display};
 
-use galera::binlog::BinlogCommitId;
 use galera::timestamp::Timestamp;
+use galera::transaction_id::BinlogCommitId;
 
-use super::manifest_and_retention::BackupManifest;
+use super::manifest::BackupManifest;
 use crate::types::epoch::{Epoch, EpochHistory};
 
 /// Restored data that ends, or may end, with commits that the cluster does not have.

@@ -6,7 +6,7 @@ use galera::position::Position;
 use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use super::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use super::recovery_window::RecoveryWindow;
 
 /// Status of the `backup` job on one member. Ages are measured with that member's clock.

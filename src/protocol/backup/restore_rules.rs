@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 
-use galera::binlog::BinlogCommitId;
 use galera::position::Position;
+use galera::transaction_id::BinlogCommitId;
 use galera::uuid::Uuid;
 
 use super::abandoned_branch::AbandonedBranch;
-use super::manifest_and_retention::BackupManifest;
+use super::manifest::BackupManifest;
 use crate::format::{format_bytes, format_names};
 use crate::maintenance::{
     ActionInitiator, ActiveMaintenanceReason, ClusterMaintenance, MaintenanceGatedAction,

@@ -11,18 +11,15 @@
 //! | Only on the operator's request | Starting a named member, sending it commands, bootstrapping a named member |
 //! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, promotion, aborting a start |
 //!
-//! [`override_and_cooldown`] holds a supervisor's override and cooldown. `unfinished_operations` lists the operations
-//! that maintenance interrupts.
+//! [`override_and_cooldown`] holds a supervisor's override and cooldown.
 
 pub mod override_and_cooldown;
 #[cfg(test)]
 pub mod tests;
-mod unfinished_operations;
 
 use std::fmt;
 use std::sync::Arc;
 
-pub use self::unfinished_operations::{OperationInProgress, operations_in_progress, unfinished_operations};
 use crate::types::maintenance::{
     LocalMaintenanceRecords, MaintenanceRecord, MaintenanceRecords, MaintenanceScope, OverrideAndCooldownStatus,
 };

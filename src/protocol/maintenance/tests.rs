@@ -1,15 +1,12 @@
 //! Tests for the actions that maintenance mode allows and blocks.
 
 use galera::table_test::check_all_rows;
-use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
-use super::unfinished_operations::operations_in_progress;
 use super::*;
 use crate::fixtures::*;
 use crate::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
-use crate::state::PendingJoin;
 use crate::types::auto_recovery_property::AutoRecovery;
-use crate::types::observation::{StartMode, SupervisedServerStatus, SupervisorPhase};
+use crate::types::observation::SupervisorPhase;
 
 // Covers: H1, H2, H11, H18, Q21
 #[test]
@@ -205,48 +202,6 @@ fn non_primary_member_is_not_promoted_during_maintenance() {
     assert!(matches!(found(alone().with_member_state(state_with_epochs(&[(1, 0)]))), NonPrimaryDecision::Bootstrap(_)));
 }
 
-// Covers: H4
-#[test]
-fn operations_in_progress_are_listed() {
-    let started = |start_mode| {
-        running(1, 9).with(|o| {
-            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
-                s.child = Some(SupervisedServerStatus::new(9, start_mode, 1));
-            }
-        })
-    };
-    let broken = down_member(1, 9).with(|o| {
-        o.member_state.join.pending =
-            Some(PendingJoin { start_position: None, target_epoch_id: None, ..PendingJoin::default() })
-    });
-    let donor = primary_member(1, 9, &[0, 1]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
-    let transfer = running(1, 9).with(|o| o.process.as_mut().unwrap().has_sst_script = true);
-    for (o, expected) in [
-        (primary_member(1, 9, &[1]), None),
-        (down_member(1, 9), None),
-        (down_member(1, 9).fenced(), Some("fenced by bootstrap errand on mysql/0")),
-        (primary_member(1, 9, &[1]).with_phase(SupervisorPhase::Stopping), Some("being stopped")),
-        (started(StartMode::Join), Some("joining")),
-        (started(StartMode::Bootstrap), Some("bootstrapping")),
-        (started(StartMode::PcRecovery), Some("in PC recovery")),
-        (transfer, Some("receiving an SST")),
-        (donor, Some("acting as donor")),
-        (broken, Some("join started")),
-        (
-            down_member(1, 9).with(|o| o.member_state.bootstrap.first_deploy_pending = true),
-            Some("first bootstrap started"),
-        ),
-    ] {
-        let peers = [reachable(primary_member(0, 9, &[0])), reachable(o), unreachable_peer(2)];
-        for scope in [MaintenanceScope::Cluster, member_maintenance_scope(1)] {
-            let found = operations_in_progress(&peers, &scope);
-            assert_eq!(found.len(), usize::from(expected.is_some()), "{found:?}");
-            assert!(expected.is_none_or(|e| found[0].to_string().contains(e)), "{expected:?}: {found:?}");
-        }
-        assert!(operations_in_progress(&peers, &member_maintenance_scope(0)).is_empty());
-    }
-}
-
 // Covers: H1
 #[test]
 fn local_record_applies_when_no_peer_is_polled() {
@@ -260,26 +215,4 @@ fn local_record_applies_when_no_peer_is_polled() {
         )
         .is_err()
     );
-}
-
-// Covers: H4
-#[test]
-fn transfer_is_in_progress_only_in_a_primary_component() {
-    let in_state = |status, state| primary_of_three(1).with_wsrep_state(status, state);
-    let rows = [
-        (in_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined), 1, "catching up"),
-        (
-            in_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor).with_wsrep(|w| w.desync = true),
-            0,
-            "desynced manually",
-        ),
-        (in_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Donor), 0, "non-primary"),
-    ];
-    check_all_rows(rows, |(observation, listed, case)| {
-        assert_eq!(
-            operations_in_progress(&[reachable(observation)], &MaintenanceScope::Cluster).len(),
-            listed,
-            "{case}"
-        )
-    });
 }

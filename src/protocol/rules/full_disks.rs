@@ -68,14 +68,11 @@ fn is_waiting_with_space(observation: &Observation) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use galera::table_test::check_all_rows;
 
     use super::*;
     use crate::fixtures::*;
     use crate::rules::leave::{LeaveAllowed, check_leave};
-    use crate::rules::post_start::{PostStartDecision, check_post_start};
     use crate::types::observation::SupervisorPollResult;
     use crate::types::position_status::UnknownPositionReason;
 
@@ -107,24 +104,6 @@ mod tests {
         ];
         check_all_rows(rows, |(others, expected, case)| {
             assert_eq!(find_donors_blocked_by_full_disk(&others.map(reachable)).is_some(), expected, "{case}");
-        });
-    }
-
-    #[test]
-    fn post_start_passes_if_only_full_disks_keep_the_member_waiting() {
-        let full_peer = |n| reachable(full(serving(n)));
-        let rows = [
-            (waiting(0), [full_peer(1), full_peer(2)], true, "the first member"),
-            (waiting(0), [reachable(waiting(1)), full_peer(2)], true, "the second member"),
-            (waiting(0), [reachable(waiting(1)), reachable(full(waiting(2)))], true, "the full member is down"),
-            (waiting(0), [reachable(waiting(1)), reachable(waiting(2))], false, "the last member"),
-            (full(waiting(0)), [full_peer(1), full_peer(2)], false, "the deploy freed no space"),
-            (waiting(0), [reachable(serving(1)), full_peer(2)], false, "a donor has space"),
-            (waiting(0), [unreachable_peer(1), full_peer(2)], false, "no bootstrap could be proven"),
-        ];
-        check_all_rows(rows, |(own, others, expected, case)| {
-            let decision = check_post_start(&own, &others, &[], Duration::ZERO, Duration::from_secs(600));
-            assert_eq!(matches!(decision, PostStartDecision::DisksFull(_)), expected, "{case}: {decision:?}");
         });
     }
 

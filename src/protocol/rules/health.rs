@@ -3,10 +3,10 @@
 //! Every health endpoint of the agent uses [`evaluate_health`], so all report the same state and code.
 
 use std::fmt;
+use std::time::Duration;
 
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
-use super::stall_damping::DAMPING_PERIOD;
 use super::switchover::ProxyStatus;
 use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult, WriteStall};
 
@@ -88,7 +88,7 @@ pub enum HealthState {
 
 impl HealthState {
     /// Returns true if writes hang or fail although Galera reports a healthy node. These states can flap; see
-    /// [`super::stall_damping`].
+    /// `operations::stall_damping`.
     pub fn is_write_impaired(&self) -> bool {
         matches!(self, HealthState::WritesStalled(_) | HealthState::DiskFault(_))
     }
@@ -392,6 +392,10 @@ pub fn monit_status(observation: &Observation) -> &'static str {
         },
     }
 }
+
+/// Minimum time between changes of the damped health status. Longer than it takes to detect a stall again, so a stall
+/// that is briefly missed causes only one failover.
+pub const DAMPING_PERIOD: Duration = Duration::from_secs(45);
 
 #[cfg(test)]
 mod tests {

@@ -19,20 +19,17 @@
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
 //! - [`arbitrator`]: when `garbd` starts and stops.
 //!
-//! Rules for client traffic: [`health`], [`stall_damping`], [`switchover`], [`lock_holder_kill`].
-//!
-//! Checks around planned work: [`cluster_rename`], [`post_start`], [`rolling_work_precheck`], [`upgrade_check`].
+//! Rules for client traffic: [`health`], [`switchover`].
 //!
 //! Members whose data differs: [`divergence`], [`repair`].
 //!
 //! Disk space: [`full_disks`], [`binlog_limit`].
 //!
-//! Monitoring: [`sst_oom_detector`].
+//! Rules for deploy checks, planned changes and monitoring are in the `operations` crate.
 
 pub mod arbitrator;
 pub mod binlog_limit;
 pub mod bootstrap;
-pub mod cluster_rename;
 pub mod divergence;
 pub mod donor_selection;
 pub mod eviction;
@@ -42,17 +39,11 @@ pub mod health;
 pub mod join;
 pub mod joint_bootstrap;
 pub mod leave;
-pub mod lock_holder_kill;
 pub mod pc_recovery;
 pub mod position;
-pub mod post_start;
 pub mod primary_component;
 pub mod primary_origin;
 pub mod repair;
-pub mod rolling_work_precheck;
-pub mod sst_oom_detector;
-pub mod stall_damping;
 pub mod startup;
 pub mod switchover;
 pub mod unconfigured_leave;
-pub mod upgrade_check;

@@ -14,7 +14,9 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use host::config::{self, MemberConfig, SeedConfig};
-use host::sql;
+use host::sql::{self, LossyUtf8Column};
+use mysql::Conn;
+use mysql::prelude::Queryable;
 use serde::{Deserialize, Serialize};
 
 pub use self::masking::SecretMasker;
@@ -142,7 +144,7 @@ impl MemberReportCollector<'_> {
         let queried = sql::connect(&server.socket, &server.admin_user).and_then(|mut connection| {
             let status = sql::query_name_value_pairs(&mut connection, "SHOW GLOBAL STATUS")?;
             let variables = sql::query_name_value_pairs(&mut connection, "SHOW GLOBAL VARIABLES")?;
-            Ok((status, variables, sql::format_processlist(&mut connection)?))
+            Ok((status, variables, format_processlist(&mut connection)?))
         });
         let (status, variables, connections) = match queried {
             Ok(answers) => answers,
@@ -231,4 +233,18 @@ impl MaskingChunkEmitter<'_> {
             Err(e) => self.emit_missing(name, &e.to_string()),
         }
     }
+}
+
+/// Formats the process list, one line per session. Statement text is omitted because it may contain user data.
+fn format_processlist(connection: &mut Conn) -> mysql::Result<Vec<String>> {
+    type ConnectionRow =
+        (u64, LossyUtf8Column, LossyUtf8Column, Option<LossyUtf8Column>, String, Option<i64>, Option<LossyUtf8Column>);
+    let statement = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE FROM information_schema.PROCESSLIST \
+        ORDER BY TIME DESC LIMIT 500";
+    let rows: Vec<ConnectionRow> = connection.query(statement)?;
+    let line = |(id, LossyUtf8Column(user), LossyUtf8Column(host), db, command, time, state): ConnectionRow| {
+        let (db, time) = (db.map_or("-".into(), |db| db.0), time.unwrap_or_default());
+        format!("{id:>8} {user:<20} {host:<24} {db:<16} {command:<10} {time:>8} s  {}", state.unwrap_or_default().0)
+    };
+    Ok(rows.into_iter().map(line).collect())
 }

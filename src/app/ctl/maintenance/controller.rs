@@ -5,16 +5,15 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use diagnostics::diagnosis::{diagnose, is_member_healthy};
 use diagnostics::maintenance_exit::{check_maintenance_exit, predict_deferred_actions};
+use diagnostics::unfinished_operations::operations_in_progress;
 use host::agent_api::client::{AgentClient, describe_error, is_unreachable};
 use host::agent_api::routes::{self, AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
-use host::cli::find_member;
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::maintenance::{
     ActionInitiator, COOLDOWN_POLLS, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
-    operations_in_progress,
 };
 use protocol::member_table;
 use protocol::terminal_text::wrap_indented;
@@ -24,6 +23,7 @@ use protocol::types::maintenance::{
     MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting, UnfinishedOperation,
 };
 use protocol::types::observation::PeerStatus;
+use tooling::cli::find_member;
 
 use super::output::member_lists::{self, MemberAcknowledgement};
 use super::output::{self, MaintenanceChangeRefused};

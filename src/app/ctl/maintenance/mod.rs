@@ -12,13 +12,13 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use galera::timestamp::Timestamp;
-use host::cli::{self, examples, print_error};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
+use tooling::cli::{self, examples, print_error};
 
 use self::controller::{EnableMaintenanceRequest, MaintenanceController};
 use super::JsonArgs;

@@ -16,7 +16,7 @@ use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::datadir_and_galera_files::DataDir;
 use host::mariadbd::last_run_log_markers;
 use host::observe::{self, free_disk_bytes};
-use host::{backup_status_file, print_line};
+use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join, explain_full_disk};
@@ -25,6 +25,7 @@ use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use tooling::backup_status_file;
 
 use self::choices::{QuarantineDumpInstructions, RejoinChoices};
 use self::refusals::RejoinRefused;

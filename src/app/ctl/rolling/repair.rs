@@ -6,7 +6,6 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain::with_members_draining;
-use host::cli::find_member;
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::observe::observe_local_member;
@@ -20,6 +19,7 @@ use protocol::rules::repair::check_repair_source;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::consistency::Difference;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use tooling::cli::find_member;
 
 use super::restart::stop_member;
 use super::{POLL_INTERVAL, RollingMemberOperation};

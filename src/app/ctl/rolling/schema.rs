@@ -1,21 +1,24 @@
 //! `galera-ctl schema change`: a rolling schema upgrade (RSU) of the local member. The statement is sent over the local
 //! MariaDB socket, never through an agent.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 use host::agent_api::proxy_drain::wait_for_proxy_statuses;
-use host::cli::{examples, print_error};
 use host::config::MemberConfig;
-use host::progress_meter::ProgressMeter;
-use host::schema_monitor::{MIN_SCAN_INTERVAL, query_schema_fingerprint};
-use host::{print_line, rotation_and_idle_sessions, sql};
+use host::sql::{self, connect_for_long_statements};
+use host::{print_line, rotation};
+use mysql::prelude::Queryable;
+use operations::rolling_work_precheck::{check_clients_can_drain, is_rsu_safe};
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
-use protocol::rules::rolling_work_precheck::{check_clients_can_drain, is_rsu_safe};
 use protocol::terminal_text::wrap_indented;
 use protocol::types::observation::PeerStatus;
+use tooling::cli::{examples, print_error};
+use tooling::observer::schema_monitor::{MIN_SCAN_INTERVAL, query_schema_fingerprint};
+use tooling::progress_meter::ProgressMeter;
 
 use super::{POLL_INTERVAL, RollingMemberOperation};
 use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};
@@ -73,7 +76,7 @@ impl SchemaSubcommand {
         if let Err(blocker) = operation.check_preconditions(&poll_members(config)) {
             return Ok(print_refusal(&blocker));
         }
-        let out_of_service = rotation_and_idle_sessions::is_out_of_rotation(&config.paths.state_dir);
+        let out_of_service = rotation::is_out_of_rotation(&config.paths.state_dir);
         if let Err(blocker) =
             check_clients_can_drain(&local.name, out_of_service, &wait_for_proxy_statuses(&operation.client, local)?)
         {
@@ -88,7 +91,7 @@ impl SchemaSubcommand {
             );
             print_line!("Running the statement on {}. SHOW PROCESSLIST shows its progress.", local.name);
             let _meter = ProgressMeter::for_activity("Changing the table");
-            sql::run_ddl_with_rsu(&server.socket, &server.admin_user, &statement, LOCK_WAIT_TIMEOUT)
+            run_ddl_with_rsu(&server.socket, &server.admin_user, &statement, LOCK_WAIT_TIMEOUT)
                 .map_err(sql::to_readable_error)
                 .with_context(|| {
                     format!(
@@ -157,6 +160,18 @@ fn next_step_message(unchanged: Option<&[String]>) -> String {
             "These members do not report the new table definition yet: {}. Run the same command once on each.",
             format_names(names)
         ),
+    }
+}
+
+/// Runs a DDL statement on this member only (rolling schema upgrade). Galera desyncs the member until the statement
+/// ends, even if it fails. Returns `false`, with nothing changed, if the table stays locked for `lock_wait`.
+fn run_ddl_with_rsu(socket: &Path, user: &str, statement: &str, lock_wait: Duration) -> mysql::Result<bool> {
+    const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
+    let (mut connection, seconds) = (connect_for_long_statements(socket, user)?, lock_wait.as_secs());
+    connection.query_drop(format!("SET SESSION wsrep_OSU_method = 'RSU', SESSION lock_wait_timeout = {seconds}"))?;
+    match connection.query_drop(statement) {
+        Err(mysql::Error::MySqlError(e)) if e.code == ER_LOCK_WAIT_TIMEOUT => Ok(false),
+        result => result.map(|()| true),
     }
 }
 

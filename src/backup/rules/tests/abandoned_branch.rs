@@ -1,7 +1,8 @@
 //! Tests of restores and recovery windows whose binlogs pass the start of a later epoch.
 
+use operations::backup::coverage::BackupCoverage;
 use protocol::backup::abandoned_branch::AbandonedBranch;
-use protocol::backup::recovery_window::{BackupCoverage, WindowBreak};
+use protocol::backup::recovery_window::WindowBreak;
 use protocol::state::MemberStateFields;
 use protocol::types::epoch::Epoch;
 

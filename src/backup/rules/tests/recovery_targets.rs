@@ -1,6 +1,7 @@
 //! Tests of recovery targets: the choice of the backup, and the transactions that are applied to it.
 
-use galera::binlog::{TransactionCounter, TransactionId};
+use galera::transaction_id::TransactionId;
+use operations::backup::binlog::TransactionCounter;
 use proptest::prelude::*;
 
 use super::*;

@@ -1,9 +1,10 @@
 //! Tests of the recovery window, of the backups that it triggers, and of wrong clocks.
 
-use galera::binlog::TransactionId;
+use galera::transaction_id::TransactionId;
+use operations::backup::coverage::BackupCoverage;
 use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::manifest_and_retention::{ReplayFailure, ReplayRecord};
-use protocol::backup::recovery_window::{BackupCoverage, RecoveryWindow, WindowBreak};
+use protocol::backup::manifest::{ReplayFailure, ReplayRecord};
+use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 
 use proptest::prelude::*;
 

@@ -1,7 +1,7 @@
 //! Tests of the backup warnings, the backup line of the status screen, and the restore advice.
 
-use galera::binlog::{BinlogCommitId, TransactionId};
 use galera::timestamp::Timestamp;
+use galera::transaction_id::{BinlogCommitId, TransactionId};
 use protocol::backup::member_status::{BackupSummary, BackupTask, BackupTaskFailure, MemberBackupStatus};
 use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 

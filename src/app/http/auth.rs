@@ -1,0 +1,43 @@
+//! Authentication middleware shared by all HTTP servers in this release.
+
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::http::header::{ORIGIN, WWW_AUTHENTICATE};
+use axum::middleware::Next;
+use axum::response::Response;
+use host::agent_api::routes::STATUS_PAGE;
+
+use super::connections::ConnectionAuth;
+use super::credentials::BasicAuthCredentials;
+use super::responses::error_response;
+
+/// Middleware that requires Basic auth and rejects browser requests that have an `Origin` header.
+pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, next: Next) -> Response {
+    if !credentials.matches_headers(request.headers()) {
+        return unauthorized_response();
+    }
+    // CSRF protection: a browser that has opened the status page also sends the password with other sites' forms.
+    if request.headers().contains_key(ORIGIN) {
+        return error_response(StatusCode::FORBIDDEN, "requests from web pages are refused (Origin header)");
+    }
+    if let Some(auth) = request.extensions().get::<ConnectionAuth>() {
+        auth.mark_authenticated();
+    }
+    next.run(request).await
+}
+
+/// Middleware for a connection that lacks a required client certificate. The status page still requires the password.
+pub(super) async fn allow_only_status_page(request: Request, next: Next) -> Response {
+    if request.uri().path() == STATUS_PAGE {
+        return next.run(request).await;
+    }
+    error_response(StatusCode::FORBIDDEN, format!("a client certificate is required, except for {STATUS_PAGE}"))
+}
+
+fn unauthorized_response() -> Response {
+    let mut response = error_response(StatusCode::UNAUTHORIZED, "a valid user name and password are required");
+    response
+        .headers_mut()
+        .insert(WWW_AUTHENTICATE, axum::http::HeaderValue::from_static("Basic realm=\"galera-agent\""));
+    response
+}

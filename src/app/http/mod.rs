@@ -1,0 +1,14 @@
+//! The HTTP(S) server that the agent and the arbitrator share. The routes and the client are in [`host::agent_api`].
+//!
+//! - [`connections`]: the accept loop and its limits, with [`tls`] and `write_timeout`.
+//! - [`auth`], [`credentials`]: authentication.
+//! - [`responses`]: JSON and error responses.
+
+pub mod auth;
+pub mod connections;
+pub mod credentials;
+pub mod responses;
+pub mod tls;
+#[cfg(test)]
+mod tls_migration_tests;
+mod write_timeout;

@@ -1,0 +1,228 @@
+//! Classifies the sessions in the server's process list.
+
+pub const ISOLATION_WAIT_STATE: &str = "Waiting to execute in isolation";
+
+/// Process list state of a statement that waits for a metadata lock, such as one held by `LOCK TABLES`.
+pub const METADATA_LOCK_WAIT_STATE: &str = "Waiting for table metadata lock";
+
+/// Leading keywords of statements that Galera replicates with total order isolation (TOI).
+const TOI_STATEMENT_PREFIXES: [&str; 11] = [
+    "ALTER",
+    "CREATE",
+    "DROP",
+    "TRUNCATE",
+    "RENAME",
+    "OPTIMIZE",
+    "ANALYZE TABLE",
+    "REPAIR",
+    "GRANT",
+    "REVOKE",
+    "SET PASSWORD",
+];
+
+/// Leading keywords of DDL on temporary tables, which looks like TOI DDL but is not replicated.
+const TEMPORARY_DDL_PREFIXES: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLACE TEMPORARY", "DROP TEMPORARY"];
+
+/// User name of the server's own threads, including Galera appliers, in the process list.
+pub const SYSTEM_USER: &str = "system user";
+
+/// One row of `information_schema.PROCESSLIST`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProcesslistSession {
+    /// Connection ID. Later connections have higher IDs.
+    pub id: u64,
+    /// ID of the session's current statement.
+    pub query_id: u64,
+    pub user: String,
+    /// The `COMMAND` column, such as `Query` or `Sleep`.
+    pub command: String,
+    /// Seconds that the session has spent in its current command.
+    pub elapsed_secs: i64,
+    /// The `STATE` column, such as `Waiting for table metadata lock`.
+    pub state: String,
+    /// The first 64 characters of the current statement.
+    pub statement_prefix: String,
+}
+
+impl ProcesslistSession {
+    /// Restores the state of an applier that waits for a metadata lock. MariaDB overwrites it whenever another session
+    /// releases a lock on the same table (`wsrep_handle_mdl_conflict`).
+    pub fn with_corrected_state(mut self) -> Self {
+        if self.is_applier() && self.state == ISOLATION_WAIT_STATE {
+            METADATA_LOCK_WAIT_STATE.clone_into(&mut self.state);
+        }
+        self
+    }
+
+    /// Returns up to `max_words` leading keywords of the statement in upper case. The rest is omitted because it may
+    /// contain user data.
+    pub fn leading_keywords(&self, max_words: usize) -> String {
+        let mut text = self.statement_prefix.trim_start();
+        while let Some((_, after)) = text.strip_prefix("/*").and_then(|inside| inside.split_once("*/")) {
+            text = after.trim_start();
+        }
+        let plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphabetic());
+        text.split_whitespace().take_while(plain).take(max_words).collect::<Vec<_>>().join(" ").to_uppercase()
+    }
+
+    pub fn is_ddl(&self) -> bool {
+        let words = self.leading_keywords(4);
+        let has_prefix = |prefix: &&str| words.starts_with(prefix);
+        TOI_STATEMENT_PREFIXES.iter().any(has_prefix) && !TEMPORARY_DDL_PREFIXES.iter().any(has_prefix)
+    }
+
+    pub fn is_waiting(&self) -> bool {
+        self.state.starts_with("Waiting")
+    }
+
+    /// Returns whether the session is actively executing a write set or DDL, which delays later writes but will finish
+    /// without intervention.
+    pub fn is_executing_replicated_work(&self) -> bool {
+        let writes_rows = self.is_applier() && self.state.contains("rows_log_event");
+        writes_rows || (self.command != "Sleep" && self.is_ddl() && !self.is_waiting())
+    }
+
+    /// Returns whether the session is a Galera applier thread.
+    pub fn is_applier(&self) -> bool {
+        self.user == SYSTEM_USER
+    }
+
+    pub fn is_client(&self, admin_user: &str) -> bool {
+        ![SYSTEM_USER, "event_scheduler", admin_user].contains(&self.user.as_str())
+    }
+
+    pub fn is_waiting_for_lock(&self) -> bool {
+        self.is_waiting() && self.state.ends_with(" lock")
+    }
+
+    pub fn describe_connection(&self) -> String {
+        format!("{} of {}, {} for {} s", self.id, self.user, self.command, self.elapsed_secs)
+    }
+
+    pub fn describe_statement(&self) -> String {
+        let words = self.leading_keywords(2);
+        let label = if words.is_empty() { "a statement".into() } else { words };
+        format!("session {} ({label})", self.id)
+    }
+}
+
+/// Describes a Galera applier whose statement was waiting for a lock in both process list samples, if there is one.
+pub fn find_blocked_applier(previous: &[ProcesslistSession], current: &[ProcesslistSession]) -> Option<String> {
+    let waited = |s: &&ProcesslistSession| {
+        previous.iter().any(|b| (b.id, b.query_id) == (s.id, s.query_id) && b.is_waiting_for_lock())
+    };
+    let blocked_applier = current.iter().filter(|s| s.is_applier() && s.is_waiting_for_lock()).find(waited)?;
+    Some(format!("{} is \"{}\"", blocked_applier.describe_statement(), blocked_applier.state))
+}
+
+/// Returns whether a session of `user` made progress between two process list samples: it moved to another statement,
+/// or is executing one without waiting. Sessions that appear in only one sample are ignored.
+pub fn is_user_session_progressing(
+    previous: &[ProcesslistSession],
+    current: &[ProcesslistSession],
+    user: &str,
+) -> bool {
+    current.iter().filter(|s| s.user == user).any(|s| {
+        let earlier = previous.iter().find(|b| b.id == s.id);
+        earlier.is_some_and(|b| b.query_id != s.query_id || (s.command != "Sleep" && !s.is_waiting()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+
+    fn session(id: u64, user: &str, command: &str, state: &str, statement: &str) -> ProcesslistSession {
+        let (user, command, state) = (user.into(), command.into(), state.into());
+        ProcesslistSession {
+            id,
+            query_id: id * 10,
+            user,
+            command,
+            elapsed_secs: 40,
+            state,
+            statement_prefix: statement.into(),
+        }
+    }
+
+    /// Process list captured during a deadlock between `mariadb-upgrade` and a replicated DROP DATABASE.
+    fn sessions_deadlocked_with_upgrade() -> Vec<ProcesslistSession> {
+        let altering = "ALTER TABLE proc MODIFY comment text collate utf8mb3_bin NOT NULL";
+        vec![
+            session(1208, "vcap", "Query", "Filling schema table", "SELECT ID FROM information_schema.PROCESSLIST"),
+            session(1078, "vcap", "Query", "Waiting for table metadata lock", altering),
+            session(8, "system user", "Sleep", "After apply log event", ""),
+            session(2, "system user", "Sleep", "Waiting for table level lock", "DROP DATABASE IF EXISTS shop"),
+        ]
+    }
+
+    #[test]
+    fn applier_is_blocked_after_lock_wait_in_two_polls() {
+        let with = |user: &str, query_id: u64, state: &str| ProcesslistSession {
+            query_id,
+            ..session(2, user, "Sleep", state, "DROP DATABASE IF EXISTS shop")
+        };
+        let (table, definition) = ("Waiting for table level lock", "Waiting for table metadata lock");
+        let rows = [
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, table), true, "same lock"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, definition), true, "another lock"),
+            (
+                with(SYSTEM_USER, 7, table),
+                with(SYSTEM_USER, 8, table),
+                false,
+                "a different statement in the second poll",
+            ),
+            (with(SYSTEM_USER, 7, "creating table"), with(SYSTEM_USER, 7, table), false, "running in the first poll"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, "creating table"), false, "running in the second poll"),
+            (
+                with(SYSTEM_USER, 7, "Waiting for certification"),
+                with(SYSTEM_USER, 7, "Waiting for certification"),
+                false,
+                "waiting for certification, not a lock",
+            ),
+            (with("vcap", 7, table), with("vcap", 7, table), false, "not an applier"),
+        ];
+        check_all_rows(rows, |(before, now, expected, case)| {
+            assert_eq!(find_blocked_applier(&[before], &[now]).is_some(), expected, "{case}");
+        });
+        let description =
+            find_blocked_applier(&sessions_deadlocked_with_upgrade(), &sessions_deadlocked_with_upgrade()).unwrap();
+        assert_eq!(description, "session 2 (DROP DATABASE) is \"Waiting for table level lock\"");
+        assert_eq!(find_blocked_applier(&[], &sessions_deadlocked_with_upgrade()), None);
+    }
+
+    #[test]
+    fn upgrade_progresses_while_its_client_is_active() {
+        let alters = |query_id, state: &str| ProcesslistSession {
+            query_id,
+            ..session(7, "vcap", "Query", state, "ALTER TABLE proc")
+        };
+        let sleeps = |query_id| ProcesslistSession { query_id, ..session(7, "vcap", "Sleep", "", "") };
+        let (copies, locked) = ("copy to tmp table", "Waiting for table metadata lock");
+        let rows = [
+            (alters(1, copies), alters(2, copies), true, "another statement"),
+            (alters(1, locked), alters(2, locked), true, "another statement, which waits too"),
+            (alters(1, copies), alters(1, copies), true, "a long statement"),
+            (alters(1, locked), alters(1, locked), false, "waiting for a lock"),
+            (sleeps(1), sleeps(2), true, "between two statements"),
+            (sleeps(1), sleeps(1), false, "idle client"),
+            (
+                session(6, "vcap", "Query", copies, ""),
+                alters(1, copies),
+                false,
+                "a new session may be a monitoring query",
+            ),
+            (
+                session(7, "app", "Query", copies, ""),
+                session(7, "app", "Query", copies, ""),
+                false,
+                "another user's session",
+            ),
+        ];
+        check_all_rows(rows, |(before, now, expected, case)| {
+            assert_eq!(is_user_session_progressing(&[before], &[now], "vcap"), expected, "{case}");
+        });
+    }
+}

@@ -1,0 +1,34 @@
+//! The retention rule for full backups.
+
+use std::time::Duration;
+
+use galera::timestamp::Timestamp;
+use protocol::backup::manifest::StoredBackup;
+
+/// Returns whether `time` is so far ahead of `now` that one of the two clocks must be wrong.
+pub fn is_in_future(time: Timestamp, now: Timestamp) -> bool {
+    const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
+    time.saturating_sub(MAX_CLOCK_SKEW) > now
+}
+
+/// Returns the backups that retention may delete: those older than `keep_for` that have at least `keep` newer backups
+/// not known to be corrupt. `backups` must be sorted oldest first.
+///
+/// The newest backup and the newest verified backup of each state UUID are always kept. After the loss of all disks the
+/// members bootstrap an empty cluster, whose backups must not displace the last backups of the real data.
+pub fn expired_backups(
+    backups: &[StoredBackup],
+    keep: usize,
+    keep_for: Duration,
+    now: Timestamp,
+) -> Vec<&StoredBackup> {
+    let is_expired = |(index, backup): &(usize, &StoredBackup)| {
+        let newer = || backups.iter().skip(index + 1).filter(|newer| !newer.is_corrupt());
+        let replaces = |newer: &StoredBackup| {
+            newer.manifest.position.state_uuid() == backup.manifest.position.state_uuid()
+                && (backup.verified_restore_secs().is_none() || newer.verified_restore_secs().is_some())
+        };
+        newer().count() >= keep && backup.manifest.finished_at <= now.saturating_sub(keep_for) && newer().any(replaces)
+    };
+    backups.iter().enumerate().filter(is_expired).map(|(_, backup)| backup).collect()
+}

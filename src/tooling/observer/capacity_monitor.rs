@@ -1,0 +1,97 @@
+//! Periodically measures the local member's [`ForecastMeasurements`]: write rate, gcache size and data size.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use host::config::MariaDbConfig;
+use host::datadir_and_galera_files::DataDir;
+use host::sql::{SqlProberWithFallbackConnection, query_name_value_pairs};
+use mysql::Conn;
+use operations::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
+use operations::write_rate::WriteRateMeter;
+use protocol::types::forecast_measurements::ForecastMeasurements;
+
+const QUERY_INTERVAL: Duration = Duration::from_secs(5);
+/// The status query is skipped if the observation has already taken this long, because health checks and decisions wait
+/// for it.
+const SLOW_OBSERVATION_THRESHOLD: Duration = Duration::from_secs(1);
+/// Age at which the last status sample from the server is discarded.
+const STALE_AFTER: Duration = Duration::from_secs(60);
+const DATADIR_SCAN_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Samples the server's status and the data directory's size, and caches the results.
+#[derive(Debug, Default)]
+pub struct WriteRateAndSizeMonitor {
+    capacity: ForecastMeasurements,
+    global_status: Arc<GlobalStatus>,
+    write_rate_meter: WriteRateMeter,
+    last_queried_at: Option<Instant>,
+    last_response_at: Option<Instant>,
+    last_scanned_at: Option<Instant>,
+    /// Measures the data directory in the background, because it may have many files and the disk may hang.
+    scan_thread: Option<JoinHandle<Option<u64>>>,
+}
+
+impl WriteRateAndSizeMonitor {
+    /// Refreshes the measurements that are due and returns the latest values. Call only after the server has responded
+    /// to the current observation, which has taken `observation_elapsed` so far.
+    pub fn poll(
+        &mut self,
+        prober: &SqlProberWithFallbackConnection,
+        server: &MariaDbConfig,
+        observation_elapsed: Duration,
+    ) -> ForecastMeasurements {
+        if self.last_response_at.take_if(|at| at.elapsed() >= STALE_AFTER).is_some() {
+            (self.capacity.flushes_log_at_commit, self.capacity.write_rate, self.global_status) =
+                (None, None, Arc::default());
+        }
+        if observation_elapsed < SLOW_OBSERVATION_THRESHOLD
+            && restart_timer_if_due(&mut self.last_queried_at, QUERY_INTERVAL)
+            && let Ok(status) = prober.run_query(&server.socket, &server.admin_user, query_global_status)
+        {
+            self.capacity.flushes_log_at_commit = status.flushes_log_at_commit();
+            self.capacity.gcache_bytes = status.gcache_size_bytes();
+            self.capacity.write_rate = status
+                .total_write_set_bytes()
+                .and_then(|count| self.write_rate_meter.record_sample(Instant::now(), count));
+            self.global_status = Arc::new(status);
+            self.last_response_at = Some(Instant::now());
+        }
+        if let Some(scan) = self.scan_thread.take_if(|scan| scan.is_finished()) {
+            self.capacity.datadir_bytes = scan.join().ok().flatten().or(self.capacity.datadir_bytes);
+        }
+        if self.scan_thread.is_none() && restart_timer_if_due(&mut self.last_scanned_at, DATADIR_SCAN_INTERVAL) {
+            let datadir = DataDir::new(&server.data_dir);
+            self.scan_thread = std::thread::Builder::new()
+                .name("size".into())
+                .spawn(move || datadir.estimate_sst_size_bytes().ok())
+                .ok();
+        }
+        self.capacity.clone()
+    }
+
+    pub fn last_global_status(&self) -> Arc<GlobalStatus> {
+        Arc::clone(&self.global_status)
+    }
+}
+
+/// Returns whether `interval` has passed since `last`, and if so resets `last` to now.
+fn restart_timer_if_due(last: &mut Option<Instant>, interval: Duration) -> bool {
+    let due = last.is_none_or(|at| at.elapsed() >= interval);
+    if due {
+        *last = Some(Instant::now());
+    }
+    due
+}
+
+fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
+    let mut show = |kind: &str, names: &[&str]| {
+        query_name_value_pairs(
+            connection,
+            &format!("SHOW GLOBAL {kind} WHERE Variable_name IN ('{}')", names.join("', '")),
+        )
+    };
+    let (status, variables) = (show("STATUS", STATUS_NAMES)?, show("VARIABLES", VARIABLE_NAMES)?);
+    Ok(GlobalStatus::from_rows(variables.into_iter().chain(status)))
+}

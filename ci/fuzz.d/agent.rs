@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use app::agent::config::AgentConfig;
 use app::agent::server;
 use host::config::MemberConfig;
-use host::control_socket::{self, ControlReply, ControlRequest};
+use host::control_socket;
+use protocol::types::control::{ControlReply, ControlRequest};
 use serde_json::json;
 
 use crate::disk;

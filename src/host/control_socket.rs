@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-pub use protocol::types::control::{ControlReply, ControlRequest};
+use protocol::types::control::{ControlReply, ControlRequest};
 use serde::{Deserialize, Serialize};
 
 use crate::files;

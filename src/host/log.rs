@@ -7,8 +7,7 @@ use std::io::Write as _;
 use std::sync::{Mutex, OnceLock};
 use std::time::SystemTime;
 
-use protocol::log_event::LogEvent;
-pub use protocol::log_event::LogLevel;
+use protocol::log_event::{LogEvent, LogLevel};
 
 static INSTANCE: OnceLock<String> = OnceLock::new();
 static POSITION: Mutex<Option<String>> = Mutex::new(None);

@@ -7,6 +7,7 @@ use anyhow::Result;
 use galera::wsrep::WsrepStatus;
 use protocol::rules::position::determine_position_status;
 use protocol::types::cluster_topology::Member;
+use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::forecast_measurements::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
 use protocol::types::observation::{
@@ -18,7 +19,7 @@ use crate::bosh_delete_intent::BoshDeleteIntent;
 use crate::clock::{self, boot_id, boot_uuid, unix_time_secs};
 use crate::config::MemberConfig;
 use crate::consistency_file::read_consistency_status;
-use crate::control_socket::{ControlReply, ControlRequest, send_request};
+use crate::control_socket::send_request;
 use crate::datadir_and_galera_files::DataDir;
 use crate::disk_usage::observe_disk_space;
 use crate::journal::Journal;

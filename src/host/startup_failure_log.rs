@@ -12,8 +12,9 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Gid, Uid, fchown};
+use protocol::log_event::LogLevel;
 
-use crate::log::{self, LogLevel};
+use crate::log;
 use crate::safe_path::{self, SafeDirLookup};
 
 const SYSLOG_SOCKET: &str = "/dev/log";

@@ -221,10 +221,7 @@ fn check_haproxy(text: &str) {
     let (table, statistics) = text.split_once("\n\n").unwrap_or((text, ""));
     let _ = haproxy_state::parse_haproxy_state(table, statistics).servers_with_misrouted_sessions();
     if let Some(saved) = haproxy_state::parse_writer_map(text) {
-        assert_eq!(
-            haproxy_state::parse_writer_map(&haproxy_state::render_writer_map(Some(saved))),
-            Some(saved)
-        );
+        assert_eq!(haproxy_state::parse_writer_map(&haproxy_state::render_writer_map(Some(saved))), Some(saved));
     }
 }
 

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use fuzz::{assert_json_round_trip, cluster, disk, lossy_text, mutate, split_input};
 use host::agent_api::routes;
-use host::control_socket::{self, ControlReply, ControlRequest};
+use host::control_socket;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 use protocol::types::arbitrator::ArbitratorStatus;
+use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::Observation;
 use report::member::ReportChunk;

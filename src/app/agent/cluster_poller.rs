@@ -14,10 +14,10 @@ use diagnostics::forecast::{FailureForecast, ForecastUnavailable, forecast_failu
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::journal::Journal;
-use host::log::LogLevel;
 use host::operator_hooks::{self, OperatorHookKind};
 use host::{log, sql};
 use operations::lock_holder_kill;
+use protocol::log_event::LogLevel;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
 use protocol::types::observation::{PeerStatus, PollResult};

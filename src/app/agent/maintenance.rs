@@ -14,11 +14,11 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
-use host::control_socket::ControlRequest;
 use host::journal::Journal;
 use host::log;
 use host::state_store::StateStore;
 use protocol::types::cluster_topology::Member;
+use protocol::types::control::ControlRequest;
 use protocol::types::maintenance::{LocalMaintenanceRecords, MaintenanceRecord, MaintenanceRecords, MaintenanceScope};
 use serde_json::json;
 

@@ -25,15 +25,16 @@ use host::agent_api::routes::{
     ReplicationCheckResponse, StartBody, StopBody, UnfenceBody,
 };
 use host::config::MemberConfig;
-use host::control_socket::{self, ControlReply, ControlRequest};
+use host::control_socket;
 use host::eviction::clear_completed_eviction;
-use host::log::LogLevel;
 use host::{log, seed_and_heartbeat, sql};
 use operations::global_status::GlobalStatus;
 use operations::stall_damping::WriteStallDamper;
+use protocol::log_event::LogLevel;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::divergence::data_rank;
 use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
+use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::fence::Fence;
 use protocol::types::observation::{Observation, SqlProbe};
 use serde_json::json;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use host::log::LogLevel;
+use protocol::log_event::LogLevel;
 
 /// The HAProxy frontends that accept SQL clients.
 const CLIENT_FRONTENDS: [&str; 3] = ["mariadb", "inactive", "readers"];

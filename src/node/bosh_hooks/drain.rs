@@ -12,7 +12,7 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain;
 use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::MemberConfig;
-use host::control_socket::{ControlReply, ControlRequest, send_request};
+use host::control_socket::send_request;
 use host::daemon::Daemon;
 use host::datadir_and_galera_files::DataDir;
 use host::log;
@@ -23,6 +23,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused};
 use protocol::rules::switchover::has_failover_target;
 use protocol::types::cluster_topology::Member;
+use protocol::types::control::{ControlReply, ControlRequest};
 
 use super::leave_gate::LeaveGate;
 use super::leave_refusal::leave_refusal_message;

@@ -17,7 +17,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use galera::position::Position;
 use host::agent_api::coordinator_commands::send_member_command;
 use host::config::MemberConfig;
-use host::control_socket::{ControlReply, ControlRequest, send_request};
+use host::control_socket::send_request;
 use host::random::random_uuid;
 use host::{log, print_line};
 use protocol::backup::restore_rules::{
@@ -34,6 +34,7 @@ use protocol::rules::bootstrap::ForcedBootstrap;
 use protocol::shell_commands::REJOIN_COMMAND;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::Member;
+use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::epoch::Epoch;
 use protocol::types::observation::peer_status::total_position_recovery_progress;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
-use host::control_socket::{ControlReply, ControlRequest};
+use protocol::types::control::{ControlReply, ControlRequest};
 
 /// Reason for refusing a request that arrives while the supervisor is exiting.
 pub(super) const SHUTTING_DOWN_MESSAGE: &str = "galera-start is shutting down; nothing was changed";

@@ -12,7 +12,7 @@ use clap::Args;
 use diagnostics::backup_summary;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use host::control_socket::{ControlReply, ControlRequest, send_request};
+use host::control_socket::send_request;
 use host::datadir_and_galera_files::DataDir;
 use host::mariadbd::last_run_log_markers;
 use host::observe::{self, free_disk_bytes};
@@ -23,6 +23,7 @@ use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join, exp
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::terminal_text::wrap_indented;
+use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 use tooling::backup_status_file;

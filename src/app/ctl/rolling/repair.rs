@@ -7,7 +7,7 @@ use clap::Args;
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain::with_members_draining;
 use host::config::MemberConfig;
-use host::control_socket::{ControlReply, ControlRequest, send_request};
+use host::control_socket::send_request;
 use host::observe::observe_local_member;
 use host::print_line;
 use protocol::coordinator::StartupProgressTracker;
@@ -18,6 +18,7 @@ use protocol::rules::primary_component::{PrimaryComponents, find_primary_compone
 use protocol::rules::repair::check_repair_source;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::consistency::Difference;
+use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use tooling::cli::find_member;
 

@@ -361,7 +361,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(lab.sql(0, 'INSERT INTO x.t VALUES ()')).to be_ok
     wait('both members to persist the view of two') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     total_outage
-    status, text, codes = wait_diagnosis('AllDownCrashed')
+    status, text, codes = wait_diagnosis('AllDown')
     expect([status, codes['mysql/2'], text]).to match([11, 'StaleMember', a_string_matching(%r{behind, in transactions: mysql/2 by \d+.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)])
     expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     # Every member of the last view is reachable, so the missing member cannot be ahead.
@@ -377,7 +377,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)
     lab.monit(1, 'start', 'mariadb')
-    wait('the agent of mysql/1 to answer') { diagnosis['code'] == 'AllDownCrashed' }
+    wait('the agent of mysql/1 to answer') { diagnosis['code'] == 'AllDown' }
     expect(errand(0).values.map(&:status)).to eq([0])
     wait_healthy
   ensure

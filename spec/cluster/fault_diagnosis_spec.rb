@@ -416,7 +416,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.monit(1, 'start', 'galera-agent')
     start_all
     lab.instances.each { |i| wait_phase(i, 'waiting') }
-    expect_diagnosis('AllDownMixed', 11, { 'mysql/0' => 'GvwstateUnreadable', 'mysql/2' => 'StaleMember' },
+    expect_diagnosis('AllDown', 11, { 'mysql/0' => 'GvwstateUnreadable', 'mysql/2' => 'StaleMember' },
                      messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Caution Bootstrap only with the errand or galera-ctl/])
     expect(pids).to eq([nil, nil, nil])
     results = errand(0)
@@ -428,7 +428,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.instances.each { |i| lab.monit(i, 'start', 'galera-agent') }
     start_all
     lab.instances.each { |i| wait_phase(i, 'waiting') }
-    expect_diagnosis('AllDownClean', 11, messages: [/all were stopped cleanly/, /bosh run-errand bootstrap/])
+    expect_diagnosis('AllDown', 11, messages: [/all were stopped cleanly/, /bosh run-errand bootstrap/])
     expect(pids).to eq([nil, nil, nil])
     fence = { operation_id: '00000000-0000-4000-8000-000000000007', owner: 'a test', reason: 'inspection', lease_secs: 60 }
     expect(http(2, '/v1/fence', method: 'POST', body: fence).first).to eq(200)

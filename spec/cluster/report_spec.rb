@@ -122,7 +122,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     parent = '/var/vcap/store/mariadb/galera/incidents'
     bundle = wait('the incident report to be packed') { lab.exec(vetoed, 'sh', '-c', "ls #{parent}/*/bundle.tar.gz").out.lines.first&.chomp }
     files = unpacked(vetoed, bundle)
-    expect(JSON.parse(files['diagnosis.json']).dig('diagnosis', 'code')).to match(/AllDown/)
+    expect(JSON.parse(files['diagnosis.json']).dig('diagnosis', 'code')).to eq('AllDown')
     expect(files['report.txt']).to include('requested by automatic recovery by')
     expect(files.keys.grep(/mariadb\.err\.log/).size + files['missing.txt'].to_s.scan('files from the agent').size).to be >= 3
     expect(ctl(vetoed, 'events').text).to include('incident report saved in', 'Refused by a pre-bootstrap hook')

@@ -227,7 +227,7 @@ mod tests {
             (ClusterCode::Degraded, HealthClass::Degraded, LogLevel::Warn),
             (ClusterCode::RecoveryInProgress, HealthClass::DownRecoverable, LogLevel::Warn),
             (ClusterCode::PrimaryWritesStalled, HealthClass::Degraded, LogLevel::Error),
-            (ClusterCode::AllDownCrashed, HealthClass::DownRecoverable, LogLevel::Error),
+            (ClusterCode::AllDown, HealthClass::DownRecoverable, LogLevel::Error),
             (ClusterCode::MinorityOnly, HealthClass::DownNeedsOperator, LogLevel::Error),
         ] {
             assert_eq!(diagnosis_level(code, class), level, "{code}");

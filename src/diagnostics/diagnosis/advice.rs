@@ -806,9 +806,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
             "copy the data directory of the named members; then choose a member to bootstrap, or restore a backup",
             "Do not delete grastate.dat to force a start",
         ),
-        ClusterCode::AllDownClean
-        | ClusterCode::AllDownCrashed
-        | ClusterCode::AllDownMixed
+        ClusterCode::AllDown
         | ClusterCode::AllNonPrimaryConnected
         | ClusterCode::AllStuckAtStartup
         | ClusterCode::SurvivorNonPrimary

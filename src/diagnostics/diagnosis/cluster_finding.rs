@@ -220,11 +220,7 @@ impl ClusterFinding {
             | ClusterFinding::DivergentHistoriesSafeToBootstrap(_) => ClusterCode::DivergentHistories,
             ClusterFinding::AllNonPrimaryPartitioned { .. } => ClusterCode::AllNonPrimaryPartitioned,
             ClusterFinding::NoRecoverablePosition(_) => ClusterCode::NoRecoverablePosition,
-            ClusterFinding::AllDown { shutdown_kind: ClusterShutdownKind::Clean, .. } => ClusterCode::AllDownClean,
-            ClusterFinding::AllDown { shutdown_kind: ClusterShutdownKind::Crashed, .. } => ClusterCode::AllDownCrashed,
-            ClusterFinding::AllDown {
-                shutdown_kind: ClusterShutdownKind::Mixed | ClusterShutdownKind::NoData, ..
-            } => ClusterCode::AllDownMixed,
+            ClusterFinding::AllDown { .. } => ClusterCode::AllDown,
             ClusterFinding::AllNonPrimaryConnected { .. } => ClusterCode::AllNonPrimaryConnected,
             ClusterFinding::AllStuckAtStartup { .. } => ClusterCode::AllStuckAtStartup,
             ClusterFinding::SurvivorNonPrimary { .. } => ClusterCode::SurvivorNonPrimary,

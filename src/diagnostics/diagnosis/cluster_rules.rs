@@ -42,7 +42,7 @@ type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
-const RULES: [ClusterRule; 28] = [
+const RULES: [ClusterRule; 26] = [
     check_no_agent_reachable,
     check_config_mismatch,
     check_split_brain,
@@ -65,9 +65,7 @@ const RULES: [ClusterRule; 28] = [
     no_primary_rules::check_divergent_histories,
     no_primary_rules::check_all_partitioned,
     no_primary_rules::check_no_recoverable_position,
-    no_primary_rules::check_all_down_clean,
-    no_primary_rules::check_all_down_crashed,
-    no_primary_rules::check_all_down_mixed,
+    no_primary_rules::check_all_down,
     no_primary_rules::check_all_non_primary_connected,
     no_primary_rules::check_all_stuck_at_startup,
     no_primary_rules::check_survivor_non_primary,

@@ -47,12 +47,8 @@ pub enum ClusterCode {
     AllNonPrimaryPartitioned,
     /// No member is primary, and a member with data has no known position, so no bootstrap is provably safe.
     NoRecoverablePosition,
-    /// `mariadbd` is down on all members, and all of them shut down cleanly.
-    AllDownClean,
-    /// `mariadbd` is down on all members, and none of them shut down cleanly.
-    AllDownCrashed,
-    /// `mariadbd` is down on all members after a mix of clean shutdowns and crashes, or no member has data.
-    AllDownMixed,
+    /// `mariadbd` is down on all members, after clean shutdowns or crashes.
+    AllDown,
     /// All members answer SQL and are connected in one component, which is non-primary.
     AllNonPrimaryConnected,
     /// Every `mariadbd` is stuck at startup, waiting for a primary component that will never form.

@@ -30,7 +30,7 @@ fn other_peers<'a>(snapshot: &'a ClusterSnapshot, own_name: &'a str) -> Vec<Peer
 
 /// Builds the advice from the bootstrap plan: the automatic recovery, or the operator's steps if there is none.
 pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> OperatorAdvice {
-    let defaults = advice::default_advice(ClusterCode::AllDownCrashed);
+    let defaults = advice::default_advice(ClusterCode::AllDown);
     match plan_bootstrap(snapshot.cluster, snapshot.peers) {
         BootstrapPlan::Wait(progress) => OperatorAdvice {
             automatic_action: AutomaticAction::RecoveryInProgress(progress),
@@ -273,40 +273,22 @@ pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Optio
     })
 }
 
-/// Returns whether any member with data shut down cleanly, and whether any crashed. `None` unless all members are down.
-fn clean_and_crashed_flags(snapshot: &ClusterSnapshot) -> Option<(bool, bool)> {
+pub(super) fn check_all_down(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::Down))
         .then_some(())?;
     let clean = |o: &&Observation| {
         matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. })
     };
     let with_data = || snapshot.observations.iter().copied().filter(|o| o.position_status != PositionStatus::Empty);
-    Some((with_data().any(|o| clean(&o)), with_data().any(|o| !clean(&o))))
-}
-
-fn all_down_match(snapshot: &ClusterSnapshot, shutdown_kind: ClusterShutdownKind) -> ClusterRuleMatch {
-    ClusterRuleMatch::new(
-        ClusterFinding::AllDown { member_count: snapshot.expected_member_count(), shutdown_kind },
-        snapshot.position_evidence(),
-    )
-    .with_advice(advice_from_bootstrap_plan(snapshot))
-}
-
-pub(super) fn check_all_down_clean(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
-    (clean_and_crashed_flags(snapshot)? == (true, false)).then(|| all_down_match(snapshot, ClusterShutdownKind::Clean))
-}
-
-pub(super) fn check_all_down_crashed(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
-    (clean_and_crashed_flags(snapshot)? == (false, true))
-        .then(|| all_down_match(snapshot, ClusterShutdownKind::Crashed))
-}
-
-pub(super) fn check_all_down_mixed(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
-    let (clean, crashed) = clean_and_crashed_flags(snapshot)?;
-    Some(all_down_match(
-        snapshot,
-        if clean || crashed { ClusterShutdownKind::Mixed } else { ClusterShutdownKind::NoData },
-    ))
+    let (any_clean, any_crashed) = (with_data().any(|o| clean(&o)), with_data().any(|o| !clean(&o)));
+    let shutdown_kind = match (any_clean, any_crashed) {
+        (true, false) => ClusterShutdownKind::Clean,
+        (false, true) => ClusterShutdownKind::Crashed,
+        (true, true) => ClusterShutdownKind::Mixed,
+        (false, false) => ClusterShutdownKind::NoData,
+    };
+    let finding = ClusterFinding::AllDown { member_count: snapshot.expected_member_count(), shutdown_kind };
+    Some(ClusterRuleMatch::new(finding, snapshot.position_evidence()).with_advice(advice_from_bootstrap_plan(snapshot)))
 }
 
 pub(super) fn check_all_non_primary_connected(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {

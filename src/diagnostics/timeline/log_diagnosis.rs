@@ -21,9 +21,7 @@ use super::ParsedErrorLog;
 use super::log_events::{ErrorLogEntry, ErrorLogEvent};
 use super::member_names::MemberNameIndex;
 use super::state_intervals::{MariadbdIntervalState, MemberHistory};
-use crate::diagnosis::{
-    ClusterCode, ClusterFinding, ClusterShutdownKind, Diagnosis, MemberFinding, WarningCode, diagnose,
-};
+use crate::diagnosis::{ClusterFinding, ClusterShutdownKind, Diagnosis, MemberFinding, WarningCode, diagnose};
 
 /// Limits the effect of a corrupt component size in a log.
 const MAX_INFERRED_MEMBERS: usize = 16;
@@ -91,10 +89,10 @@ pub(super) fn diagnose_from_logs(
     }
     // The rules recognize a clean shutdown by the position in `grastate.dat`, which a log need not contain.
     if let ClusterFinding::AllDown { shutdown_kind, .. } = &mut diagnosis.finding {
-        (*shutdown_kind, diagnosis.code) = match ends.values().filter(|end| end.stopped_cleanly).count() {
-            0 => (ClusterShutdownKind::Crashed, ClusterCode::AllDownCrashed),
-            clean if clean == ends.len() => (ClusterShutdownKind::Clean, ClusterCode::AllDownClean),
-            _ => (ClusterShutdownKind::Mixed, ClusterCode::AllDownMixed),
+        *shutdown_kind = match ends.values().filter(|end| end.stopped_cleanly).count() {
+            0 => ClusterShutdownKind::Crashed,
+            clean if clean == ends.len() => ClusterShutdownKind::Clean,
+            _ => ClusterShutdownKind::Mixed,
         };
     }
     Some(diagnosis)

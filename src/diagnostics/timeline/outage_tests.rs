@@ -158,7 +158,7 @@ fn rotated_logs_are_diagnosed_without_their_start() {
     let survivor = "10:00:02 primary 3, 10:00:04 synced, 11:00:01 primary 2";
     let rows = [
         ([stopped, survivor, survivor], ClusterCode::Degraded),
-        ([stopped, stopped, stopped], ClusterCode::AllDownClean),
+        ([stopped, stopped, stopped], ClusterCode::AllDown),
         // The log of a ends before the view change, so a is not primary any more.
         (["10:00:02 primary 3", survivor, survivor], ClusterCode::Degraded),
     ];
@@ -166,6 +166,8 @@ fn rotated_logs_are_diagnosed_without_their_start() {
         let diagnosis = scripted_timeline(&scripts).diagnosis.unwrap();
         assert_eq!(diagnosis.code, code, "{diagnosis}");
     });
+    let finding = scripted_timeline(&[stopped; 3]).diagnosis.unwrap().finding;
+    assert_eq!(finding.to_string(), "all 3 members are down: all were stopped cleanly");
 }
 
 #[test]

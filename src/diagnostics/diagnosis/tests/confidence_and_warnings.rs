@@ -60,7 +60,7 @@ fn errand_is_advised_when_auto_recovery_is_errand() {
         &cluster_of_size(3),
         &[errand(down_member(0, 9).with_upper_bound_only()), errand(down_member(1, 9)), errand(down_member(2, 9))],
     );
-    assert_eq!(diagnosis.code, ClusterCode::AllDownCrashed, "{diagnosis}");
+    assert_eq!(diagnosis.code, ClusterCode::AllDown, "{diagnosis}");
     assert!(
         diagnosis.advice.steps == [OperatorStep::RunBootstrapErrand("mysql/1".into())]
             && diagnosis.advice.automatic_action_text() == "nothing",

@@ -60,6 +60,16 @@ pub(super) fn with_realistic_details(peers: &[PeerStatus]) -> Vec<PeerStatus> {
     peers
 }
 
+/// Returns the name of the golden file for `finding`. Some codes have additional pages for their other messages.
+pub(super) fn cluster_page_name(finding: &ClusterFinding) -> String {
+    let suffix = match finding {
+        ClusterFinding::AllDown { shutdown_kind: ClusterShutdownKind::Clean, .. } => "-clean",
+        ClusterFinding::AllDown { shutdown_kind: ClusterShutdownKind::Mixed, .. } => "-mixed",
+        _ => "",
+    };
+    format!("cluster-{}{suffix}", finding.code())
+}
+
 fn golden_path(code: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../spec/golden/pages").join(format!("{code}.txt"))
 }

@@ -53,7 +53,7 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
         ),
         (
             all_reachable([0, 1, 2].map(|n| down_member(n, 9).in_maintenance())),
-            AllDownCrashed,
+            AllDown,
             vec![(Maintenance, "is on")],
             "maintenance does not hide the diagnosis code",
         ),

@@ -104,7 +104,7 @@ fn assert_cluster_codes(cases: Vec<(Vec<PeerStatus>, ClusterCode, &str)>) {
         assert_eq!(diagnosis.code, expected, "{description}:\n{diagnosis}");
         assert_fits_terminal(&diagnosis, &peers);
         golden::assert_matches_golden(
-            &format!("cluster-{}", diagnosis.code),
+            &golden::cluster_page_name(&diagnosis.finding),
             description,
             &golden::render_page(&peers),
         );
@@ -414,17 +414,17 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
         ),
         (
             all_reachable([empty_member(0), clean(1, 9), clean(2, 9).safe_to_bootstrap()]),
-            AllDownClean,
+            AllDown,
             "a recreated disk, and cleanly stopped peers (Q17)",
         ),
         (
             all_reachable([clean(0, 8), clean(1, 9), down_member(2, 10).safe_to_bootstrap()]),
-            AllDownClean,
+            AllDown,
             "graceful stop, one member at a time",
         ),
         (
             all_reachable([clean(0, 9), clean(1, 9), clean(2, 9)]),
-            AllDownClean,
+            AllDown,
             "stopped simultaneously, so no safe_to_bootstrap flag is set",
         ),
         (
@@ -434,11 +434,11 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
         ),
         (
             all_reachable([down_member(0, 9), down_member(1, 9), down_member(2, 9)]),
-            AllDownCrashed,
+            AllDown,
             "all crashed, with seqno -1 and safe_to_bootstrap 0 (K7)",
         ),
-        (all_reachable([down_member(0, 9), down_member(1, 10), down_member(2, 9)]), AllDownCrashed, "one is ahead"),
-        (all_reachable([down_member(0, 9), clean(1, 10), down_member(2, 9)]), AllDownMixed, "some crashed"),
+        (all_reachable([down_member(0, 9), down_member(1, 10), down_member(2, 9)]), AllDown, "one is ahead"),
+        (all_reachable([down_member(0, 9), clean(1, 10), down_member(2, 9)]), AllDown, "some crashed"),
         (
             all_reachable([
                 down_member(0, 9),
@@ -461,7 +461,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(1, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet),
                 down_member(2, 9),
             ]),
-            AllDownCrashed,
+            AllDown,
             "one position is not recovered yet",
         ),
         (
@@ -560,6 +560,21 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
             "the only running member denies access to the agent",
         ),
     ]);
+}
+
+#[test]
+fn all_down_reports_how_the_members_with_data_stopped() {
+    let clean = |n, seqno| down_member(n, seqno).stopped_cleanly();
+    let rows = [
+        ([clean(0, 9), clean(1, 9), clean(2, 9)], ClusterShutdownKind::Clean),
+        ([empty_member(0), clean(1, 9), down_member(2, 10).safe_to_bootstrap()], ClusterShutdownKind::Clean),
+        ([down_member(0, 9), down_member(1, 10), down_member(2, 9)], ClusterShutdownKind::Crashed),
+        ([down_member(0, 9), clean(1, 10), down_member(2, 9)], ClusterShutdownKind::Mixed),
+    ];
+    check_all_rows(rows, |(members, shutdown_kind)| {
+        let finding = diagnose(&cluster_of_size(3), &all_reachable(members)).finding;
+        assert_eq!(finding, ClusterFinding::AllDown { member_count: 3, shutdown_kind });
+    });
 }
 
 // Covers: S1, S11

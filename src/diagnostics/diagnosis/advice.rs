@@ -808,9 +808,8 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         ),
         ClusterCode::AllDown
         | ClusterCode::AllNonPrimaryConnected
-        | ClusterCode::AllStuckAtStartup
-        | ClusterCode::SurvivorNonPrimary
-        | ClusterCode::NonPrimaryMixed => (
+        | ClusterCode::MembersStuck
+        | ClusterCode::SurvivorNonPrimary => (
             "",
             CHECK_LOGS_ADVICE,
             "Bootstrap only with the errand or galera-ctl: --wsrep-new-cluster skips all safety checks",

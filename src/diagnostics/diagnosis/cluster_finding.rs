@@ -95,7 +95,7 @@ pub enum ClusterFinding {
     AllNonPrimaryConnected {
         member_count: usize,
     },
-    AllStuckAtStartup {
+    MembersStuckAllAtStartup {
         member_count: usize,
     },
     SurvivorNonPrimary {
@@ -103,7 +103,7 @@ pub enum ClusterFinding {
         down: Vec<String>,
     },
     /// No member has quorum, and the listed members are stuck at startup or disconnected until they are restarted.
-    NonPrimaryMixed(Vec<String>),
+    MembersStuck(Vec<String>),
     /// No member is primary, and `mariadbd` is being stopped on the listed members.
     RecoveryInProgressStopping(Vec<String>),
     Unknown,
@@ -222,9 +222,10 @@ impl ClusterFinding {
             ClusterFinding::NoRecoverablePosition(_) => ClusterCode::NoRecoverablePosition,
             ClusterFinding::AllDown { .. } => ClusterCode::AllDown,
             ClusterFinding::AllNonPrimaryConnected { .. } => ClusterCode::AllNonPrimaryConnected,
-            ClusterFinding::AllStuckAtStartup { .. } => ClusterCode::AllStuckAtStartup,
+            ClusterFinding::MembersStuckAllAtStartup { .. } | ClusterFinding::MembersStuck(_) => {
+                ClusterCode::MembersStuck
+            }
             ClusterFinding::SurvivorNonPrimary { .. } => ClusterCode::SurvivorNonPrimary,
-            ClusterFinding::NonPrimaryMixed(_) => ClusterCode::NonPrimaryMixed,
             ClusterFinding::Unknown => ClusterCode::Unknown,
         }
     }
@@ -352,7 +353,7 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::AllNonPrimaryConnected { member_count } => {
                 write!(f, "all {member_count} members are running in one component without quorum")
             }
-            ClusterFinding::AllStuckAtStartup { member_count } => write!(
+            ClusterFinding::MembersStuckAllAtStartup { member_count } => write!(
                 f,
                 "all {member_count} members are stuck at startup, waiting for a primary component that will not form; \
                  port 4567 is open, 3306 is not, and Galera never times out"
@@ -365,7 +366,7 @@ impl fmt::Display for ClusterFinding {
                     format_names(down)
                 )
             }
-            ClusterFinding::NonPrimaryMixed(members) => {
+            ClusterFinding::MembersStuck(members) => {
                 write!(f, "no member has quorum, and {} cannot regain it without a restart", format_names(members))
             }
             ClusterFinding::RecoveryInProgressStopping(members) => {

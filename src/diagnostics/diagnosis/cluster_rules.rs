@@ -42,7 +42,7 @@ type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
-const RULES: [ClusterRule; 26] = [
+const RULES: [ClusterRule; 25] = [
     check_no_agent_reachable,
     check_config_mismatch,
     check_split_brain,
@@ -67,9 +67,8 @@ const RULES: [ClusterRule; 26] = [
     no_primary_rules::check_no_recoverable_position,
     no_primary_rules::check_all_down,
     no_primary_rules::check_all_non_primary_connected,
-    no_primary_rules::check_all_stuck_at_startup,
+    no_primary_rules::check_members_stuck,
     no_primary_rules::check_survivor_non_primary,
-    no_primary_rules::check_non_primary_mixed,
     no_primary_rules::check_members_stopping,
 ];
 

@@ -51,12 +51,10 @@ pub enum ClusterCode {
     AllDown,
     /// All members answer SQL and are connected in one component, which is non-primary.
     AllNonPrimaryConnected,
-    /// Every `mariadbd` is stuck at startup, waiting for a primary component that will never form.
-    AllStuckAtStartup,
+    /// No member is primary, and some or all need a restart because they are stuck at startup or disconnected.
+    MembersStuck,
     /// Some members are running without quorum, and all others are down.
     SurvivorNonPrimary,
-    /// No member is primary; some are stuck at startup or disconnected, and the rest are non-primary, starting or down.
-    NonPrimaryMixed,
     /// The members' observations match no other cluster diagnosis.
     Unknown,
 }

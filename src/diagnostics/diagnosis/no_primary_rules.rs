@@ -313,17 +313,6 @@ fn prepend_wait_step(awaited: AwaitedRecoveryEvent, base: OperatorAdvice) -> Ope
     OperatorAdvice { steps: std::iter::once(OperatorStep::WaitFor(awaited)).chain(rest).collect(), ..base }
 }
 
-/// Matches if every `mariadbd` is stuck at startup. Galera never leaves this state; one recorded outage lasted two
-/// days.
-pub(super) fn check_all_stuck_at_startup(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
-    (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::StuckAtStartup)).then(
-        || {
-            let finding = ClusterFinding::AllStuckAtStartup { member_count: snapshot.expected_member_count() };
-            ClusterRuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
-        },
-    )
-}
-
 fn stuck_startup_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
     let log_evidence = |o: &&Observation| {
         let name = o.member.name.clone();
@@ -383,7 +372,9 @@ pub(super) fn check_survivor_non_primary(snapshot: &ClusterSnapshot) -> Option<C
     })
 }
 
-pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
+/// Matches if some `mariadbd` is stuck at startup or disconnected. Galera never leaves these states; one recorded
+/// outage lasted two days.
+pub(super) fn check_members_stuck(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let known = |l| {
         matches!(
             l,
@@ -397,8 +388,12 @@ pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<Clus
     let stuck = snapshot
         .member_names_where(|o| matches!(server_state(o), ServerState::StuckAtStartup | ServerState::Disconnected));
     (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, known) && !stuck.is_empty()).then(|| {
-        ClusterRuleMatch::new(ClusterFinding::NonPrimaryMixed(stuck), stuck_startup_evidence(snapshot))
-            .with_advice(stuck_startup_advice(snapshot))
+        let finding = if all_reachable_with_server_state(snapshot, |l| l == ServerState::StuckAtStartup) {
+            ClusterFinding::MembersStuckAllAtStartup { member_count: snapshot.expected_member_count() }
+        } else {
+            ClusterFinding::MembersStuck(stuck)
+        };
+        ClusterRuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
     })
 }
 

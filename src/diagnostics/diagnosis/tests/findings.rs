@@ -172,8 +172,8 @@ fn missing_bootstrap_instance_is_reported_only_if_all_are_empty_and_stopped() {
 #[test]
 fn causes_of_missing_primary_are_distinguished() {
     use crate::diagnosis::cluster_finding::ClusterFinding::AllNonPrimaryPartitioned;
-    use crate::diagnosis::cluster_finding::ClusterFinding::AllStuckAtStartup;
     use crate::diagnosis::cluster_finding::ClusterFinding::DivergentHistoriesSafeToBootstrap;
+    use crate::diagnosis::cluster_finding::ClusterFinding::MembersStuckAllAtStartup;
     use crate::diagnosis::cluster_finding::ClusterFinding::Unknown;
     let last = |n, seqno| down_member(n, seqno).safe_to_bootstrap().without_supervisor();
     let waiting =
@@ -190,10 +190,10 @@ fn causes_of_missing_primary_are_distinguished() {
             AllNonPrimaryPartitioned { member_count: 3, has_links_down: true },
             "only a port probe shows the partition",
         ),
-        (waiting(no_log()), AllStuckAtStartup { member_count: 3 }, "no evidence of a partition"),
+        (waiting(no_log()), MembersStuckAllAtStartup { member_count: 3 }, "no evidence of a partition"),
         (
             waiting(cut_off_from(member_waiting_for_primary(2, 9, 3), &[0])),
-            AllStuckAtStartup { member_count: 3 },
+            MembersStuckAllAtStartup { member_count: 3 },
             "Galera relays around the broken link",
         ),
         (waiting(running(2, 9).with(|o| o.sql = SqlProbe::TimedOut)), Unknown, "a hung member may be primary"),

@@ -65,6 +65,7 @@ pub(super) fn cluster_page_name(finding: &ClusterFinding) -> String {
     let suffix = match finding {
         ClusterFinding::AllDown { shutdown_kind: ClusterShutdownKind::Clean, .. } => "-clean",
         ClusterFinding::AllDown { shutdown_kind: ClusterShutdownKind::Mixed, .. } => "-mixed",
+        ClusterFinding::MembersStuck(_) => "-some",
         _ => "",
     };
     format!("cluster-{}{suffix}", finding.code())

@@ -492,7 +492,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 member_waiting_for_primary(1, 9, 3),
                 member_waiting_for_primary(2, 9, 3),
             ]),
-            AllStuckAtStartup,
+            MembersStuck,
             "all members wait indefinitely at startup (K1)",
         ),
         (
@@ -501,7 +501,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 member_waiting_for_primary(1, 9, 3),
                 non_primary_member(2, 9, 3),
             ]),
-            NonPrimaryMixed,
+            MembersStuck,
             "two are stuck at startup, one is non-primary",
         ),
         (
@@ -510,7 +510,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 member_waiting_for_primary(1, 9, 2),
                 down_member(2, 9),
             ]),
-            NonPrimaryMixed,
+            MembersStuck,
             "two are stuck at startup, one is down",
         ),
         (

@@ -50,7 +50,7 @@ fn recorded_outage_is_diagnosed_as_all_stuck_at_startup() {
         "4567 listens, 3306 does not"
     );
     let diagnosis = diagnose(&cluster_of_size(3), &[0, 1, 2].map(|n| reachable(stuck_member(n))));
-    assert_eq!((diagnosis.code, diagnosis.confidence), (ClusterCode::AllStuckAtStartup, DiagnosisConfidence::Certain));
+    assert_eq!((diagnosis.code, diagnosis.confidence), (ClusterCode::MembersStuck, DiagnosisConfidence::Certain));
     assert!(diagnosis.members.iter().all(|m| m.code == MemberCode::StuckAtStartup), "{diagnosis}");
     for fragment in
         ["Automatic: nothing", "galera-start is not running on mysql/0, mysql/1, mysql/2", "monit start mariadb"]

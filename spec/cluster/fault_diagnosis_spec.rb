@@ -289,7 +289,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # Covers: S4
   it 'warns when pc.ignore_sb is set' do
     lab.sql(1, "SET GLOBAL wsrep_provider_options='pc.ignore_sb=YES'")
-    expect_diagnosis('Healthy', 0, warnings: %w[PcIgnoreSbSet], messages: [%r{pc.ignore_sb is enabled on mysql/1}])
+    expect_diagnosis('Healthy', 0, warnings: %w[QuorumCheckDisabled], messages: [%r{pc.ignore_sb is enabled on mysql/1}])
   ensure
     lab.sql(1, "SET GLOBAL wsrep_provider_options='pc.ignore_sb=NO'")
   end

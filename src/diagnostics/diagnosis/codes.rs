@@ -229,10 +229,8 @@ pub enum WarningCode {
     BackupCleanupFailing,
     /// Backups are stored on the members' own disks, so they are lost together with the data.
     BackupsOnLocalDisk,
-    /// `pc.ignore_sb` is enabled, so both sides of a network partition would keep accepting writes.
-    PcIgnoreSbSet,
-    /// `pc.ignore_quorum` is enabled, so both sides of a network partition would keep accepting writes.
-    PcIgnoreQuorumSet,
+    /// `pc.ignore_sb` or `pc.ignore_quorum` is enabled, so both sides of a network partition would accept writes.
+    QuorumCheckDisabled,
     /// A TLS certificate has expired or expires within 30 days.
     CertificateExpiring,
     /// Members run different versions of this release or of Galera.

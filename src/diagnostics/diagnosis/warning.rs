@@ -105,8 +105,10 @@ pub enum ClusterWarning {
     /// Members that are unreachable from this VM, each with the peer that relayed its observation.
     ObserverPartitioned(Vec<(String, String)>),
     PeerLinksDown(Vec<BrokenPeerLink>),
-    PcIgnoreSbSet(Vec<String>),
-    PcIgnoreQuorumSet(Vec<String>),
+    QuorumCheckDisabled {
+        option: &'static str,
+        members: Vec<String>,
+    },
     /// No verified backup is recent enough. Holds the age of the newest one in seconds (`None` if there is none), and a
     /// member that can run the errands.
     NoVerifiedBackup(Option<u64>, String),
@@ -208,8 +210,7 @@ impl ClusterWarning {
             ClusterWarning::AzUnreachable(_) => WarningCode::AzUnreachable,
             ClusterWarning::ObserverPartitioned(_) => WarningCode::ObserverPartitioned,
             ClusterWarning::PeerLinksDown(_) => WarningCode::PeerLinksDown,
-            ClusterWarning::PcIgnoreSbSet(_) => WarningCode::PcIgnoreSbSet,
-            ClusterWarning::PcIgnoreQuorumSet(_) => WarningCode::PcIgnoreQuorumSet,
+            ClusterWarning::QuorumCheckDisabled { .. } => WarningCode::QuorumCheckDisabled,
             ClusterWarning::NoVerifiedBackup(..) => WarningCode::NoVerifiedBackup,
             ClusterWarning::BackupFailing(..) => WarningCode::BackupFailing,
             ClusterWarning::BackupAuthenticationFailing(..) => WarningCode::BackupAuthenticationFailing,
@@ -408,17 +409,10 @@ impl fmt::Display for ClusterWarning {
                 items.iter().map(|(name, by)| format!("{name} (relayed by {by})")).collect::<Vec<_>>().join(", ")
             ),
             ClusterWarning::PeerLinksDown(links) => f.write_str(&join_formatted(links, ToString::to_string)),
-            ClusterWarning::PcIgnoreSbSet(members) => {
+            ClusterWarning::QuorumCheckDisabled { option, members } => {
                 write!(
                     f,
-                    "pc.ignore_sb is enabled on {}: both sides of a network partition would accept writes",
-                    format_names(members)
-                )
-            }
-            ClusterWarning::PcIgnoreQuorumSet(members) => {
-                write!(
-                    f,
-                    "pc.ignore_quorum is enabled on {}: both sides of a network partition would accept writes",
+                    "{option} is enabled on {}: both sides of a network partition would accept writes",
                     format_names(members)
                 )
             }

@@ -240,14 +240,12 @@ fn network_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<C
 
 fn galera_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let mut warnings = Vec::new();
-    let ignores = |option: &str| {
-        snapshot.member_names_where(|o| {
-            o.wsrep.as_ref().is_some_and(|w| w.quorum_override_options.iter().any(|ignored| ignored == option))
-        })
-    };
-    let (ignore_sb, ignore_quorum) = (ignores("pc.ignore_sb"), ignores("pc.ignore_quorum"));
-    warnings.extend((!ignore_sb.is_empty()).then_some(ClusterWarning::PcIgnoreSbSet(ignore_sb)));
-    warnings.extend((!ignore_quorum.is_empty()).then_some(ClusterWarning::PcIgnoreQuorumSet(ignore_quorum)));
+    for option in ["pc.ignore_sb", "pc.ignore_quorum"] {
+        let members = snapshot.member_names_where(|o| {
+            o.wsrep.as_ref().is_some_and(|w| w.quorum_override_options.iter().any(|enabled| enabled == option))
+        });
+        warnings.extend((!members.is_empty()).then_some(ClusterWarning::QuorumCheckDisabled { option, members }));
+    }
     if snapshot.primary_members().any(|(_, w)| !w.evs_evict_list.is_empty()) {
         warnings.push(ClusterWarning::EvictedMembers);
     }

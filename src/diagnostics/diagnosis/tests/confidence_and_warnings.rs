@@ -185,7 +185,7 @@ fn each_condition_raises_its_warning() {
                 0,
                 reachable(primary_of_three(0).with_wsrep(|w| w.quorum_override_options = vec!["pc.ignore_sb".into()])),
             ),
-            Some(WarningCode::PcIgnoreSbSet),
+            Some(WarningCode::QuorumCheckDisabled),
             "pc.ignore_sb is set",
         ),
         (
@@ -195,7 +195,7 @@ fn each_condition_raises_its_warning() {
                     primary_of_three(0).with_wsrep(|w| w.quorum_override_options = vec!["pc.ignore_quorum".into()]),
                 ),
             ),
-            Some(WarningCode::PcIgnoreQuorumSet),
+            Some(WarningCode::QuorumCheckDisabled),
             "pc.ignore_quorum is set",
         ),
         (

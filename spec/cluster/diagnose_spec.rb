@@ -189,7 +189,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.exec(0, 'sh', '-c', %(sed 's/"z3"/"z1"/' /var/vcap/jobs/diagnose/config/galera-ctl.yml >/tmp/zones.yml))
     expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 2 of 3 votes/])
     lab.exec(0, 'sed', '-i', 's/"z2"/"z1"/', '/tmp/zones.yml')
-    expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['MembersInOneAz'] }).to match([nil, /zone z1/])
+    expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 3 of 3 votes/])
   end
 
   it 'warns about clock skew' do

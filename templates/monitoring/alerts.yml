@@ -339,7 +339,7 @@ groups:
   - alert: GaleraClusterAtRisk
     expr: |
       group by (deployment, cluster, code) (
-        last_over_time(mariadb_galera_warning{code=~"BackupAuthenticationFailing|BackupCleanupFailing|BackupHasBrokenTables|BackupsOnLocalDisk|ClockSkew|CommitsNotSynced|CustomQuorumWeights|EvenSizedCluster|IstWindowShort|MaintenanceExpired|MembersInOneAz|OutOfMemory|PeerLinksDown|QuorumCheckDisabled|QuorumInOneAz|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
+        last_over_time(mariadb_galera_warning{code=~"BackupAuthenticationFailing|BackupCleanupFailing|BackupHasBrokenTables|BackupsOnLocalDisk|ClockSkew|CommitsNotSynced|CustomQuorumWeights|EvenSizedCluster|IstWindowShort|MaintenanceExpired|OutOfMemory|PeerLinksDown|QuorumCheckDisabled|QuorumInOneAz|ServerInSwap|TablesNotInnoDb|TablesWithoutPrimaryKey|UnexpectedMember"}[15m])
       )
     for: 60m
     labels: {severity: warning}

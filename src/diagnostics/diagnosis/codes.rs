@@ -173,8 +173,6 @@ pub enum WarningCode {
     SingleNode,
     /// The primary component has two votes, so one more crash loses quorum.
     QuorumAtRisk,
-    /// All members are in one availability zone.
-    MembersInOneAz,
     /// Several members are unreachable, and all of them are in the same availability zone.
     AzUnreachable,
     /// The persistent disks of several members are full or not writable at once.

@@ -50,17 +50,13 @@ fn largest_table_list(
     all.max_by_key(|tables| tables.count).filter(|tables| tables.count > 0).cloned()
 }
 
-/// Warns if one AZ holds at least half of the votes. Skips clusters with two votes, which cannot be spread better, and
-/// clusters in a single AZ, which get `MembersInOneAz`.
+/// Warns if one AZ holds at least half of the votes. An AZ with a single vote is exempt, because a cluster with two
+/// votes in two AZs cannot be spread better.
 fn check_quorum_in_one_az(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
     let total_votes = snapshot.cluster.member_and_arbitrator_azs().count();
-    let (zone, in_zone) = snapshot
-        .cluster
-        .members_by_az()
-        .into_iter()
-        .find(|(_, in_zone)| total_votes > 2 && 2 * in_zone.len() >= total_votes)?;
-    let all_members = snapshot.cluster.members.iter().all(|m| in_zone.contains(&m.name));
-    (!all_members).then_some(ClusterWarning::QuorumInOneAz { zone, votes: in_zone.len(), total_votes })
+    let mut zones = snapshot.cluster.members_by_az().into_iter();
+    let (zone, in_zone) = zones.find(|(_, in_zone)| in_zone.len() > 1 && 2 * in_zone.len() >= total_votes)?;
+    Some(ClusterWarning::QuorumInOneAz { zone, votes: in_zone.len(), total_votes })
 }
 
 /// Warns if more than a whole gcache was written within the last half hour. Short bursts are not extrapolated.

@@ -34,8 +34,6 @@ pub enum ClusterWarning {
         cluster_size: u32,
         expected_size: usize,
     },
-    /// Name of the availability zone that contains all members.
-    MembersInOneAz(String),
     MembershipConfigMismatch(Vec<MemberConfigMismatch>),
     SeveralDisksFull(Vec<String>),
     DiskNearlyFull(Vec<(String, DiskSpace)>),
@@ -100,7 +98,6 @@ pub enum ClusterWarning {
     BackupOfUnknownData(String),
     /// Name of a backup that has the cluster's state UUID but is ahead of every member.
     BackupOfUnknownDataAhead(String),
-    /// Name of the availability zone that contains all unreachable members.
     AzUnreachable(String),
     /// Members that are unreachable from this VM, each with the peer that relayed its observation.
     ObserverPartitioned(Vec<(String, String)>),
@@ -174,7 +171,6 @@ impl ClusterWarning {
             ClusterWarning::QuorumAtRisk => WarningCode::QuorumAtRisk,
             ClusterWarning::ArbitratorAbsent(_) => WarningCode::ArbitratorAbsent,
             ClusterWarning::UnexpectedMember { .. } => WarningCode::UnexpectedMember,
-            ClusterWarning::MembersInOneAz(_) => WarningCode::MembersInOneAz,
             ClusterWarning::MembershipConfigMismatch(_) => WarningCode::MembershipConfigMismatch,
             ClusterWarning::SeveralDisksFull(_) => WarningCode::SeveralDisksFull,
             ClusterWarning::DiskNearlyFull(_) => WarningCode::DiskNearlyFull,
@@ -252,7 +248,6 @@ impl fmt::Display for ClusterWarning {
                 "the Galera cluster has {cluster_size} nodes, but the deployment has {expected_size}: a node from \
                  outside the deployment has joined"
             ),
-            ClusterWarning::MembersInOneAz(zone) => write!(f, "all members are in availability zone {zone}"),
             ClusterWarning::MembershipConfigMismatch(items) => {
                 write!(f, "{}; normal while a deployment runs", join_formatted(items, ToString::to_string))
             }

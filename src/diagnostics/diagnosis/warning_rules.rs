@@ -61,10 +61,6 @@ fn topology_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     {
         warnings.push(ClusterWarning::UnexpectedMember { cluster_size, expected_size });
     }
-    let zones: BTreeSet<Option<&str>> = snapshot.cluster.members.iter().map(|m| m.az.as_deref()).collect();
-    if let (true, 1, Some(Some(zone))) = (members > 1, zones.len(), zones.first()) {
-        warnings.push(ClusterWarning::MembersInOneAz((*zone).to_owned()));
-    }
     let mismatches = find_config_mismatches(snapshot);
     if !snapshot.has_no_primary() && !mismatches.is_empty() {
         warnings.push(ClusterWarning::MembershipConfigMismatch(mismatches));

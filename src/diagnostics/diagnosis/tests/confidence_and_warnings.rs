@@ -318,7 +318,7 @@ fn each_condition_raises_its_warning() {
         "an AZ is down (S12)"
     );
     assert_eq!(zones(["z1", "z2", "z3"]), [], "no common cause");
-    assert!(zones(["z1", "z1", "z1"]).contains(&WarningCode::MembersInOneAz));
+    assert!(zones(["z1", "z1", "z1"]).contains(&WarningCode::QuorumInOneAz));
 }
 
 #[test]

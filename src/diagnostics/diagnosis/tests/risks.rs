@@ -112,7 +112,9 @@ fn az_with_half_of_the_votes_raises_warning() {
         ("ab", "c", None, "the arbitrator has a zone of its own"),
         ("ab", "a", Some((2, 3)), "the arbitrator shares an AZ with a member"),
         ("ab", "", None, "covered by EvenSizedCluster"),
-        ("aaa", "", None, "covered by MembersInOneAz"),
+        ("aaa", "", Some((3, 3)), "all members in one AZ"),
+        ("aa", "", Some((2, 2)), "both members in one AZ"),
+        ("aa", "b", Some((2, 3)), "only the arbitrator is in another AZ"),
     ];
     check_all_rows(rows, |(members, arbitrators, votes, description)| {
         let mut cluster = cluster_of_size(members.len() as u32);

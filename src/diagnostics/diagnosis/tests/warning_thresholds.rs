@@ -55,7 +55,7 @@ fn warnings_start_at_thresholds_and_name_affected_members() {
         ),
         (
             one_unreachable,
-            vec![ClusterWarning::MembersInOneAz("z1".into())],
+            vec![ClusterWarning::QuorumInOneAz { zone: "z1".into(), votes: 3, total_votes: 3 }],
             "one unreachable member does not indicate an AZ outage",
         ),
     ];

@@ -9,7 +9,6 @@ use protocol::rules::join::{self, AbandonDataLoss};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::supervisor::transitions::replace_data::{AbandonOptions, InstallBackupParams};
 use protocol::supervisor::transitions::stop::StopReason;
-use protocol::types::epoch::Epoch;
 use protocol::types::observation::PeerStatus;
 
 use crate::coordinator::{can_reach_agent, coordinator_fence, unused_operation_id};
@@ -103,8 +102,9 @@ pub fn restore_backup(rules: &OverridableRules, world: &mut SimWorld, i: usize) 
             .collect()
     };
     let restored = Position::new(BACKUP_STATE_UUID, BACKUP_COMMITS.len() as u64).unwrap();
-    let (history, next) = plan_restore_epoch(&stopped_statuses(world), local_member, world.unused_epoch_id(), restored);
-    let epoch_history = history.with_epoch(Epoch { restored_backup: Some(String::new()), ..next });
+    let (history, next) =
+        plan_restore_epoch(&stopped_statuses(world), local_member, world.unused_epoch_id(), restored, "");
+    let epoch_history = history.with_epoch(next);
     let node = &world.nodes[i];
     let params = InstallBackupParams {
         operation_id,

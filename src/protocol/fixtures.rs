@@ -18,7 +18,7 @@ use crate::state::{AppliedBeforeViewCheckpoint, KnownMember, MemberState, Member
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::datadir::{DatadirState, FileState};
-use crate::types::epoch::{Epoch, EpochHistory};
+use crate::types::epoch::{Epoch, EpochHistory, RestoreRecord};
 use crate::types::fence::Fence;
 use crate::types::forecast_measurements::ForecastMeasurements;
 use crate::types::journal_stats::JournalStats;
@@ -163,6 +163,14 @@ pub fn pending_epoch(history: &EpochHistory) -> PendingEpoch {
     PendingEpoch { epoch: history.latest().cloned().unwrap(), torn_data_accepted: false }
 }
 
+pub fn restore_record(backup_name: &str, discarded_positions: &[Position]) -> RestoreRecord {
+    RestoreRecord {
+        backup_name: backup_name.into(),
+        discarded_positions: discarded_positions.to_vec(),
+        member_with_discarded_data: None,
+    }
+}
+
 /// Builds an epoch history from (ID, start seqno) pairs, oldest first.
 pub fn epoch_history(epoch_specs: &[(u128, u64)]) -> EpochHistory {
     epoch_specs.iter().zip(1..).fold(EpochHistory::default(), |epochs, ((id, start_seqno), number)| {
@@ -176,9 +184,7 @@ pub fn epoch_history(epoch_specs: &[(u128, u64)]) -> EpochHistory {
             proof: String::new(),
             excluded: Vec::new(),
             group_name: None,
-            restored_backup: None,
-            discarded_positions: Vec::new(),
-            member_with_discarded_data: None,
+            restore: None,
         })
     })
 }

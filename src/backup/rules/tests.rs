@@ -577,15 +577,16 @@ fn restore_reports_the_data_it_discards() {
         "mysql/0",
         OPERATION_ID,
         foreign_position(),
+        "5",
     );
     assert_eq!(
-        (epochs, next.discarded_positions),
+        (epochs, next.restore.unwrap().discarded_positions),
         (down_member(1, 8).member_state.epoch_history.clone(), vec![position_at(8), position_at(9)])
     );
     let forked =
         all_members(|n| down_member(n, 9).with_member_state(state_with_epochs(&[(1, 0), (2 + u128::from(n), 7)])));
     assert_eq!(
-        plan_restore_epoch(&forked, "mysql/1", OPERATION_ID, foreign_position()).0,
+        plan_restore_epoch(&forked, "mysql/1", OPERATION_ID, foreign_position(), "5").0,
         epoch_history(&[(1, 0), (3, 7)]),
         "with diverged histories, the restoring member's own is used"
     );

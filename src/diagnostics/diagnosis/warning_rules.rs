@@ -175,14 +175,14 @@ fn restore_that_quarantined_data(observation: &Observation) -> Option<String> {
     /// A member quarantines its data when it joins the restored cluster, which is normally within minutes.
     const MAX_DELAY_MILLIS: u64 = 3_600_000;
     let [path] = observation.quarantined_dirs.as_slice() else { return None };
-    let restore = observation.member_state.epoch_history.last_backup_restore()?;
+    let epoch = observation.member_state.epoch_history.last_backup_restore()?;
     // The name ends with a time such as `2026-12-26T18-43-11-123Z`.
     let (_, suffix) = path.rsplit_once(ABANDONED_PREFIX).or_else(|| path.rsplit_once(QUARANTINE_PREFIX))?;
     let (date, time) = suffix.split_once('T')?;
     let quarantined_at = Timestamp::parse(&format!("{date}T{}", time.replacen('-', ":", 2).replace('-', ".")))?;
-    let restored_at = Timestamp::parse(&restore.created_at)?;
+    let restored_at = Timestamp::parse(&epoch.created_at)?;
     let is_from_restore = quarantined_at >= restored_at && quarantined_at.millis_since(restored_at) <= MAX_DELAY_MILLIS;
-    restore.restored_backup.clone().filter(|_| is_from_restore)
+    epoch.restore.as_ref().filter(|_| is_from_restore).map(|restore| restore.backup_name.clone())
 }
 
 /// Returns true if this member may have applied the DDL that another member logged as failed in `line`: it was running

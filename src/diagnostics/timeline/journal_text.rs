@@ -56,7 +56,7 @@ pub fn describe_journal_event(event: &str, details: &Value) -> String {
             format!("automatic recovery finished ({}): {}", field("/exit_code"), field("/message"))
         }
         "data.abandoned" => format!("data abandoned and moved to data.{}", field("/name")),
-        "data.restored" => format!("restored from backup {}", field("/epoch/restored_backup")),
+        "data.restored" => format!("restored from backup {}", field("/epoch/restore/backup_name")),
         "diagnosis.changed" => {
             let before = field("/previous_code");
             let before = if before.is_empty() { String::new() } else { format!(" (before: {before})") };

@@ -155,7 +155,7 @@ fn journal_event_signals(event: &str, details: &Value) -> Vec<Signal> {
             proof => recovery(RecoveryAction::Bootstrap(proof.to_owned())),
         },
         "bootstrap.manual" => recovery(RecoveryAction::ManualBootstrap),
-        "data.restored" => recovery(RecoveryAction::Restore(field("/epoch/restored_backup"))),
+        "data.restored" => recovery(RecoveryAction::Restore(field("/epoch/restore/backup_name"))),
         "session.killed" => recovery(RecoveryAction::SessionKilled),
         _ => Vec::new(),
     }

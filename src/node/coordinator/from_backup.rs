@@ -247,10 +247,10 @@ fn install_restored_data(
     stopped: &[PeerStatus],
     staged: &StagedRestore,
 ) -> Result<()> {
-    let (history, next) = plan_restore_epoch(stopped, &config.instance, random_uuid()?, staged.position);
-    let (proof, backup) = (staged.description.clone(), staged.backup_name.to_owned());
-    let epoch_history =
-        history.with_epoch(Epoch { created_at: log::now_rfc3339(), proof, restored_backup: Some(backup), ..next });
+    let (history, next) =
+        plan_restore_epoch(stopped, &config.instance, random_uuid()?, staged.position, staged.backup_name);
+    let proof = staged.description.clone();
+    let epoch_history = history.with_epoch(Epoch { created_at: log::now_rfc3339(), proof, ..next });
     match send_request(
         &config.paths.run_dir,
         &ControlRequest::InstallBackup { operation_id: fencer.operation_id, epochs: epoch_history },

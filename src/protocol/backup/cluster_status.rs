@@ -100,9 +100,7 @@ impl<'a> ClusterBackupStatus<'a> {
     pub fn newest_backup_with_unknown_state_uuid(&self, epoch_history: &EpochHistory) -> Option<&'a BackupSummary> {
         let epochs = epoch_history.epochs();
         let unknown = |backup: &BackupSummary| {
-            epochs
-                .iter()
-                .all(|epoch| epoch.restored_backup.is_none() && epoch.state_uuid != backup.position.state_uuid())
+            epochs.iter().all(|epoch| epoch.restore.is_none() && epoch.state_uuid != backup.position.state_uuid())
         };
         self.newest_matching(|backup| self.has_foreign_state_uuid(backup) && unknown(backup)).map(|(_, backup)| backup)
     }

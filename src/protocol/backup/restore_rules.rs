@@ -20,7 +20,7 @@ use crate::rules::bootstrap::{
     members_with_unresolved_bootstrap_intent,
 };
 use crate::types::cluster_topology::{ClusterTopology, Member};
-use crate::types::epoch::{Epoch, EpochHistory, ExtraCommits, merge_epoch_histories};
+use crate::types::epoch::{Epoch, EpochHistory, ExtraCommits, RestoreRecord, merge_epoch_histories};
 use crate::types::observation::{Observation, PeerStatus};
 
 /// The operator's confirmations for a cluster restore.
@@ -207,6 +207,7 @@ pub fn plan_restore_epoch(
     local_name: &str,
     id: Uuid,
     position: Position,
+    backup_name: &str,
 ) -> (EpochHistory, Epoch) {
     let observations = || stopped_peers.iter().filter_map(PeerStatus::observation);
     let own = || {
@@ -219,11 +220,13 @@ pub fn plan_restore_epoch(
         .unwrap_or_else(|_| own());
     let discarded_positions =
         observations().filter_map(|observation| observation.position_status.upper_bound()).collect();
-    let next = Epoch {
+    let restore = RestoreRecord {
+        backup_name: backup_name.to_owned(),
         discarded_positions,
         member_with_discarded_data: peer_with_all_commits(stopped_peers, local_name),
-        ..epochs.next_epoch(id, position.state_uuid(), position.seqno(), local_name)
     };
+    let next =
+        Epoch { restore: Some(restore), ..epochs.next_epoch(id, position.state_uuid(), position.seqno(), local_name) };
     (epochs, next)
 }
 
@@ -301,7 +304,7 @@ pub fn current_state_uuid_candidates<'a>(observations: impl Iterator<Item = &'a 
         return vec![position.state_uuid()];
     }
     let served = |epochs: &EpochHistory| {
-        epochs.epochs().iter().rfind(|epoch| epoch.restored_backup.is_none()).map(|epoch| epoch.state_uuid)
+        epochs.epochs().iter().rfind(|epoch| epoch.restore.is_none()).map(|epoch| epoch.state_uuid)
     };
     let histories = observations.map(|observation| &observation.member_state.epoch_history);
     match merge_epoch_histories(histories.clone()) {
@@ -323,19 +326,20 @@ pub struct InterruptedRestore {
 /// Detects an interrupted restore. Its epoch is still the newest, because the final bootstrap would have added another.
 pub fn find_interrupted_restore(observations: &[&Observation]) -> Option<InterruptedRestore> {
     let newest = observations.iter().filter_map(|observation| observation.member_state.epoch_history.latest());
-    let last = newest.max_by_key(|epoch| (epoch.number, epoch.restored_backup.is_none()))?;
+    let last = newest.max_by_key(|epoch| (epoch.number, epoch.restore.is_none()))?;
+    let restore = last.restore.as_ref()?;
     let is_unchanged = |observation: &&Observation| {
         observation.member.name == last.bootstrapped_member
             || observation
                 .position_status
                 .position()
-                .is_some_and(|position| last.discarded_positions.contains(&position))
+                .is_some_and(|position| restore.discarded_positions.contains(&position))
     };
     let peer_with_all_commits =
-        last.member_with_discarded_data.clone().filter(|_| observations.iter().all(is_unchanged));
+        restore.member_with_discarded_data.clone().filter(|_| observations.iter().all(is_unchanged));
     Some(InterruptedRestore {
         member: last.bootstrapped_member.clone(),
-        backup: last.restored_backup.clone()?,
+        backup: restore.backup_name.clone(),
         peer_with_all_commits,
     })
 }

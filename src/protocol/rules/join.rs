@@ -350,7 +350,8 @@ pub fn check_join(
     };
     if position.state_uuid() != cluster_state_uuid {
         let discarded = primary.epochs.last_backup_restore().is_some_and(|epoch| {
-            epoch.state_uuid == cluster_state_uuid && epoch.discarded_positions.contains(&position)
+            epoch.state_uuid == cluster_state_uuid
+                && epoch.restore.as_ref().is_some_and(|restore| restore.discarded_positions.contains(&position))
         });
         return if discarded {
             Ok(JoinAllowed::DiscardedByRestore { position })
@@ -444,7 +445,7 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
-    use crate::fixtures::{STATE_UUID, down_member, epoch_history};
+    use crate::fixtures::{STATE_UUID, down_member, epoch_history, position_at, restore_record};
     use crate::state::{Divergence, MemberStateFields, PendingJoin};
     use crate::types::epoch::{Epoch, EpochHistory};
     use crate::types::position_status::PositionSource;
@@ -563,11 +564,7 @@ mod tests {
         let diverged: MemberState =
             known().with(|s| s.data.divergence = Some(Divergence { at: Position::new(STATE_UUID, 40) })).into();
         let restored = first.epoch_history.next_epoch(Uuid::from_u128(9), Uuid::from_u128(0xdef), 2, "mysql/2");
-        let restored = Epoch {
-            restored_backup: Some("monday".into()),
-            discarded_positions: Position::new(STATE_UUID, 37).into_iter().collect(),
-            ..restored
-        };
+        let restored = Epoch { restore: Some(restore_record("monday", &[position_at(37)])), ..restored };
         let after_restore = |state_uuid| PrimaryComponent {
             epochs: first.epoch_history.with_epoch(restored.clone()),
             state_uuid: Some(Uuid::from_u128(state_uuid)),

@@ -161,7 +161,7 @@ impl LastRunEvidence {
         member_state: &MemberState,
     ) -> LastRunEvidence {
         // A run that precedes a backup restore used different data, so ignore its log.
-        let replaced = member_state.epoch_history.latest().is_some_and(|epoch| epoch.restored_backup.is_some())
+        let replaced = member_state.epoch_history.latest().is_some_and(|epoch| epoch.restore.is_some())
             && pid == member_state.origin.recorded_pid;
         let has_marker = |kind| !replaced && has_marker(kind);
         // Only the process started for a join is evidence about that join. If a power failure lost its lines, the last

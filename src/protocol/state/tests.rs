@@ -4,7 +4,8 @@ use galera::table_test::check_all_rows;
 
 use super::*;
 use crate::fixtures::{
-    self, OPERATION_ID, epoch_history, gcomm_uuid, known_members, member, position_at, running, state_with_epochs,
+    self, OPERATION_ID, epoch_history, gcomm_uuid, known_members, member, position_at, restore_record, running,
+    state_with_epochs,
 };
 use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 use crate::types::process_and_crashes::ProcessId;
@@ -410,7 +411,9 @@ fn missing_field_is_an_error_and_unknown_field_is_ignored() {
         sync_with_members(m, &[0, 1], &[0, 1], &[0, 1]);
         set_pending_join(m);
         m.record_bootstrap_intent(joint_bootstrap_intent());
-        m.set_pending_epoch(epoch_history(&[(2, 9)]).latest().cloned().unwrap(), epoch_history(&[(1, 0)]), false);
+        let mut epoch = epoch_history(&[(2, 9)]).latest().cloned().unwrap();
+        epoch.restore = Some(restore_record("monday", &[position_at(9)]));
+        m.set_pending_epoch(epoch, epoch_history(&[(1, 0)]), false);
         m.mark_diverged(None);
     });
     let complete = serde_json::to_value(&state).unwrap();

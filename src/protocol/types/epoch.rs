@@ -45,15 +45,19 @@ pub struct Epoch {
     /// different name, so a forced bootstrap changes it to keep the excluded members out.
     #[serde(deserialize_with = "Option::deserialize")]
     pub group_name: Option<String>,
-    /// Name of the backup that this epoch started from, if an operator restored one. Commits made after that backup
-    /// were discarded.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub restored_backup: Option<String>,
-    /// The members' positions before a backup restore, which identify the data that the operator chose to discard.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// Set if this epoch started from a backup that an operator restored.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub restore: Option<RestoreRecord>,
+}
+
+/// The backup that an epoch started from, and the data that restoring it discarded.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct RestoreRecord {
+    pub backup_name: String,
+    /// The members' positions before the restore, which identify the data that the operator chose to discard.
     pub discarded_positions: Vec<Position>,
-    /// After a backup restore, a member other than the restored one that had all of the discarded data.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// A member other than the restored one that had all of the discarded data.
+    #[serde(deserialize_with = "Option::deserialize")]
     pub member_with_discarded_data: Option<String>,
 }
 
@@ -121,7 +125,7 @@ impl EpochHistory {
 
     /// Returns the latest epoch that started from a restored backup.
     pub fn last_backup_restore(&self) -> Option<&Epoch> {
-        self.0.iter().rfind(|epoch| epoch.restored_backup.is_some())
+        self.0.iter().rfind(|epoch| epoch.restore.is_some())
     }
 
     /// Returns the latest epoch's `wsrep_cluster_name`, or `None` if it uses the configured name.
@@ -142,9 +146,7 @@ impl EpochHistory {
             proof: String::new(),
             excluded: Vec::new(),
             group_name: self.group_name().map(str::to_owned),
-            restored_backup: None,
-            discarded_positions: Vec::new(),
-            member_with_discarded_data: None,
+            restore: None,
         }
     }
 

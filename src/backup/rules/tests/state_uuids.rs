@@ -10,19 +10,15 @@ use protocol::rules::bootstrap::{
 };
 use protocol::rules::position::LastRunEvidence;
 use protocol::state::MemberState;
-use protocol::types::epoch::Epoch;
 use protocol::types::position_status::{PositionSource, PositionStatus};
 
 use super::*;
 
 /// Returns mysql/2 after its data was replaced by a backup. `before` describes the members before the restore.
 fn restored_member(before: [Observation; 3]) -> Observation {
-    let (epochs, next) = plan_restore_epoch(&before.map(reachable), "mysql/2", OPERATION_ID, foreign_position());
-    down_member(2, 0).with(|observation| {
-        observation
-            .member_state
-            .reset_for_backup_restore(epochs.with_epoch(Epoch { restored_backup: Some("5".into()), ..next }), Some(7))
-    })
+    let (epochs, next) = plan_restore_epoch(&before.map(reachable), "mysql/2", OPERATION_ID, foreign_position(), "5");
+    down_member(2, 0)
+        .with(|observation| observation.member_state.reset_for_backup_restore(epochs.with_epoch(next), Some(7)))
 }
 
 fn backup_summary(name: &str, position: Position, verified: bool) -> BackupSummary {

@@ -85,8 +85,8 @@ fn receiving_sst(index: u32) -> Observation {
 /// Returns a Synced member that quarantined its data at `time`, in a cluster that was restored at 22:00:00.
 fn quarantined_after_restore(index: u32, time: &str) -> Observation {
     let first = epoch_history(&[(1, 0)]).latest().cloned().unwrap();
-    let restored_backup = Some("20231114T215000Z-mysql-2".into());
-    let epoch = Epoch { created_at: "2023-11-14T22:00:00.000Z".into(), restored_backup, ..first };
+    let restore = Some(restore_record("20231114T215000Z-mysql-2", &[]));
+    let epoch = Epoch { created_at: "2023-11-14T22:00:00.000Z".into(), restore, ..first };
     let fields = MemberStateFields::default().with(|s| {
         s.data.epoch_id = Some(epoch.id);
         s.epoch_history = EpochHistory::default().with_epoch(epoch);

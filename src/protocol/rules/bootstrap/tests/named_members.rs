@@ -183,7 +183,7 @@ fn only_accepted_unfenceable_members_are_skipped() {
 fn suggested_force_picks_a_safe_member_or_none() {
     let history = epoch_history(&[(1, 0)]);
     let backup = Epoch {
-        restored_backup: Some("monday".into()),
+        restore: Some(restore_record("monday", &[])),
         ..history.next_epoch(Uuid::from_u128(2), STATE_UUID, 5, "mysql/0")
     };
     let with_restore = |o: Observation| {

@@ -60,7 +60,7 @@ impl CoordinatorRuntime {
                 BootstrapExitReport::refused(output::primary_exists_message(&primary, &unsynced))
             }
             CoordinatorOutcome::WaitTimedOut(activity) => BootstrapExitReport::failed(format!(
-                "Failed: no progress for {} s while waiting: {activity}. Nothing was changed.",
+                "Failed: the cluster did not settle within {} s. Still in progress: {activity}. Nothing was changed.",
                 self.timeouts.stop.as_secs()
             )),
             CoordinatorOutcome::WouldWait(activity) => {

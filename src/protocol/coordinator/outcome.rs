@@ -10,7 +10,8 @@ pub enum CoordinatorOutcome {
     Healthy(u32),
     /// A primary component exists, so nothing is bootstrapped, but some members have not joined it.
     PrimaryExists { primary: Vec<String>, unsynced: Vec<String> },
-    /// A member is busy with the described activity, and has made no progress for the stop timeout.
+    /// The stop timeout has expired, and the described activity is in progress. The activity may be recent: a failed
+    /// join does not restart the timeout, or a joiner in a crash loop could prolong the run forever.
     WaitTimedOut(String),
     /// Dry run: the run would wait for the described activity.
     WouldWait(String),

@@ -246,6 +246,13 @@ fn loss_of_the_primary_component_during_a_join_counts_as_an_attempt() {
 }
 
 #[test]
+fn failed_join_does_not_restart_the_wait() {
+    let (mut run, joining) = (Run::new(ERRAND, None), primary_pair(reachable(down_member(2, 9))));
+    assert_eq!([run.poll(&joining), run.poll_at(101, &joining)], ["Poll"; 2]);
+    assert_eq!(run.poll(&one_busy()), "WaitTimedOut");
+}
+
+#[test]
 fn wait_for_a_donor_times_out() {
     let donor = primary_of_three(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
     let (mut run, peers) = (Run::new(ERRAND, None), with_third(members(primary_of_three), reachable(donor)));

@@ -68,49 +68,31 @@ pub struct WsrepStatus {
     pub read_only: bool,
     pub provider_version: String,
     /// The number in the server's `version` variable, such as `10.11.19`; empty if unknown.
-    #[serde(default)]
     pub server_version: String,
     /// The `wsrep_on` variable. If false, the server accepts writes without replicating them.
-    #[serde(default = "default_wsrep_on")]
     pub wsrep_on: bool,
     /// The `wsrep_desync` variable, set by a manual desync. A donor is desynced without setting it.
-    #[serde(default)]
     pub desync: bool,
     /// Whether `wsrep_reject_queries` has been set to anything other than `NONE`.
-    #[serde(default)]
     pub reject_queries: bool,
     /// Whether flow control is currently pausing replication.
-    #[serde(default)]
     pub flow_control_active: bool,
     /// Total time that flow control has paused replication since the server started, in nanoseconds.
-    #[serde(default)]
     pub flow_control_paused_ns: Option<u64>,
     /// Whether this member is requesting flow control.
-    #[serde(default)]
     pub flow_control_requested: bool,
     /// Number of write-sets waiting to be applied on this member.
-    #[serde(default)]
     pub local_recv_queue: u64,
     /// The oldest seqno in the gcache, and thus the oldest available for IST; `None` if the gcache is empty.
-    #[serde(default)]
     pub local_cached_downto: Option<u64>,
     /// Comma-separated list of delayed members, each as `uuid:address:count`.
-    #[serde(default)]
     pub evs_delayed: String,
     /// Comma-separated UUIDs of evicted members.
-    #[serde(default)]
     pub evs_evict_list: String,
     /// Sum of the quorum weights of the component's members.
-    #[serde(default)]
     pub cluster_weight: Option<u64>,
     /// The provider options among `pc.ignore_sb` and `pc.ignore_quorum` that are enabled.
-    #[serde(default)]
     pub quorum_override_options: Vec<String>,
-}
-
-/// Default for statuses from older agents, which omit `wsrep_on`. The variable is OFF only if an operator set it.
-fn default_wsrep_on() -> bool {
-    true
 }
 
 impl WsrepStatus {
@@ -341,15 +323,14 @@ mod tests {
     }
 
     #[test]
-    fn status_from_older_agent_deserializes() {
-        let mut json = serde_json::to_value(synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
-        let fields = json.as_object_mut().unwrap();
-        for newer in
-            ["wsrep_on", "desync", "reject_queries", "local_recv_queue", "evs_delayed", "quorum_override_options"]
-        {
-            assert!(fields.remove(newer).is_some(), "{newer}");
+    fn missing_field_is_an_error() {
+        let complete = serde_json::to_value(synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
+        for field in ["wsrep_on", "desync", "reject_queries", "quorum_override_options"] {
+            let mut json = complete.clone();
+            json.as_object_mut().unwrap().remove(field);
+            assert!(serde_json::from_value::<WsrepStatus>(json).is_err(), "{field}");
         }
-        assert!(serde_json::from_value::<WsrepStatus>(json).unwrap().wsrep_on);
+        assert!(serde_json::from_value::<WsrepStatus>(complete).is_ok());
     }
 
     fn parse_status(status: &str, more: &[(&str, &str)]) -> WsrepStatus {

@@ -425,7 +425,6 @@ fn superseded_member_is_never_bootstrapped_automatically() {
     assert!(matches!(actual, Err(BootstrapRefused::IneligibleMemberAhead(_))), "{actual:?}");
 }
 
-// The first updated member must be able to join peers that still run the previous release.
 #[test]
 fn bootstrap_extends_longest_known_epoch_history() {
     // mysql/1 recorded an epoch at seqno 50 but never served. mysql/0 is ahead and does not know that epoch.

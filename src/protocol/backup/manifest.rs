@@ -23,8 +23,7 @@ pub struct BackupManifest {
     /// Galera position of the last transaction in the backup.
     pub position: Position,
     /// Lowest seqno that InnoDB may report for the restored data. Never above the seqno of the backup's last InnoDB
-    /// commit; 0 if the manifest has no value.
-    #[serde(default)]
+    /// commit.
     pub min_innodb_seqno: u64,
     /// The source member's epoch when the backup was taken; `None` if the member had not recorded one.
     pub epoch_id: Option<Uuid>,

@@ -18,7 +18,6 @@ pub struct MemberBackupStatus {
     /// Tasks that recently failed on this member, which it leaves to other members for now.
     pub tasks_in_backoff: Vec<BackupTask>,
     /// Whether a proxy routes client connections to this member.
-    #[serde(default)]
     pub is_writer: bool,
     /// The most recent usable backups in the repository, oldest first.
     pub backups: Vec<BackupSummary>,

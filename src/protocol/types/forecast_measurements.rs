@@ -12,7 +12,6 @@ pub const TARGET_IST_WINDOW: Duration = Duration::from_secs(30 * 60);
 /// A member's durability setting, gcache size, write rate and data size. Each field is `None` until it has been
 /// measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct ForecastMeasurements {
     /// Whether commits are flushed before they are acknowledged, according to the current
     /// `innodb_flush_log_at_trx_commit`.

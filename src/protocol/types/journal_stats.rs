@@ -12,7 +12,6 @@ pub const OOM_KILLED_EVENT: &str = "oom.killed";
 
 /// A summary of a member's event journal, published in its observation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct JournalStats {
     /// The last SST that this member received.
     pub last_sst: Option<SstMeasurement>,

@@ -22,7 +22,6 @@ pub enum PositionStatus {
         detail: String,
         /// A position that the member's commits do not exceed, confirmed by two sources. It is enough to report the
         /// possible loss, but a bootstrap from it must be forced by an operator.
-        #[serde(default)]
         upper_bound: Option<Position>,
     },
 }

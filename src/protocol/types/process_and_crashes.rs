@@ -16,7 +16,6 @@ pub struct ServerProcess {
     /// The `--wsrep_start_position` argument; `None` if it is absent or not a valid position.
     pub start_position: Option<Position>,
     /// The `--wsrep-cluster-name` argument, if present.
-    #[serde(default)]
     pub group_name: Option<String>,
     /// Whether a state transfer script is running as a descendant of this process.
     pub has_sst_script: bool,
@@ -29,16 +28,12 @@ pub struct CrashStats {
     pub consecutive: u32,
     /// Human-readable description of the last crash: the exit status and, for a failed start, its first error.
     pub last_exit: Option<String>,
-    #[serde(default)]
     pub last_was_sigkill: bool,
     /// Number of crashes in the last hour, even if the member was Synced between them.
-    #[serde(default)]
     pub last_hour_count: u32,
     /// Seconds between the first and the last crash of the last hour.
-    #[serde(default)]
     pub last_hour_span_secs: u64,
     /// Number of crashes since the agent started.
-    #[serde(default)]
     pub total: u64,
 }
 

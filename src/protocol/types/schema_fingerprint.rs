@@ -19,7 +19,6 @@ pub struct SchemaSummary {
     /// The last seqno at which the schema is known to have had this fingerprint. Below `first_seqno` while the range is
     /// empty.
     pub last_seqno: u64,
-    #[serde(default)]
     pub unsupported_tables: UnsupportedTables,
 }
 

@@ -1,6 +1,9 @@
 //! The observation: everything that an agent reports about its own member, as facts with their sources.
 //!
 //! The agent serves an [`Observation`] at `GET /v1/observation`. All decision rules take observations as input.
+//!
+//! A missing field is an error unless it is an `Option`. A field that is added after the first release must be an
+//! `Option`, because a member polls peers that run the previous release during a rolling update.
 
 pub mod peer_status;
 #[cfg(test)]
@@ -43,70 +46,51 @@ pub struct Observation {
     pub supervisor: SupervisorPollResult,
     /// The `mariadbd` running on the member's data directory. Found by scanning `/proc`, not from a pid file.
     pub process: Option<ServerProcess>,
-    #[serde(default)]
     pub process_uptime_secs: Option<u64>,
-    #[serde(default)]
     pub crashes: CrashStats,
     /// Known failure patterns found near the end of the MariaDB error log.
-    #[serde(default)]
     pub log_findings: Vec<LogMarker>,
     pub listening_ports: ListeningPorts,
     pub sql: SqlProbe,
     /// Set once write statements on this member have been blocked for some time.
-    #[serde(default)]
     pub write_stall: Option<WriteStall>,
     /// Set while writes wait for a table lock, but not yet for long enough to count as `write_stall`. Only the
     /// diagnosis uses it.
-    #[serde(default)]
     pub lock_wait: Option<WriteStall>,
     /// Number of client sessions, without the local administrator's. Only counted in a primary component.
-    #[serde(default)]
     pub client_connections: Option<u64>,
     /// The proxies that recently health-checked this member, each with its writer.
-    #[serde(default)]
     pub proxies: Vec<ProxyStatus>,
     /// Whether the agent keeps clients away from this member because of a write stall. This continues for a while after
     /// the stall ends, to avoid flapping.
-    #[serde(default)]
     pub stall_damping_active: bool,
     /// Tables (`schema/table`) with missing files, as logged by MariaDB since it started or by the last SST.
-    #[serde(default)]
     pub missing_tables: Vec<String>,
     /// The latest summary of the table definitions. Only collected while the member is Synced.
-    #[serde(default)]
     pub schema: Option<SchemaSummary>,
     /// Known differences between the members' definitions and rows.
-    #[serde(default)]
     pub consistency: ConsistencyStatus,
     /// Names of the quarantined data directories next to the current one.
-    #[serde(default)]
     pub quarantined_dirs: Vec<String>,
     /// Galera's `wsrep_*` status variables; `None` if the SQL probe got no answer.
     pub wsrep: Option<WsrepStatus>,
     pub disk: DatadirState,
     pub host: HostStatus,
-    #[serde(default)]
     pub capacity: ForecastMeasurements,
-    #[serde(default)]
     pub journal_stats: JournalStats,
     /// Results of TCP connects from this VM to each peer's agent port and Galera port.
     pub peer_ports: Vec<PeerPortProbes>,
-    #[serde(default)]
     pub arbitrators: Vec<ArbitratorPollResult>,
     pub member_state: MemberState,
-    #[serde(default)]
     pub maintenance: LocalMaintenanceRecords,
     /// Whether BOSH is about to delete this instance and its persistent disk.
-    #[serde(default)]
     pub being_deleted: bool,
     /// Whether an operator has taken this member out of rotation, so that it receives no client connections.
-    #[serde(default)]
     pub out_of_rotation: bool,
     /// The member's Galera position, derived from the other fields by [`crate::rules::position`].
     pub position_status: PositionStatus,
     /// Whether `position_status` includes every write set that Galera had delivered to this member at the time of the
     /// request. The check costs a causal read, so it is `false` unless the caller asked for it.
-    #[serde(default)]
     pub applied_all_delivered: bool,
 }
 
@@ -293,11 +277,9 @@ pub struct MemberIdentity {
     pub version: String,
     /// The kernel's boot ID, which changes when the VM reboots.
     pub boot_id: String,
-    /// The member's automatic bootstrap setting; `None` from an older agent.
-    #[serde(default)]
+    /// The member's automatic bootstrap setting; `None` if the observation was reconstructed from a log.
     pub auto_recovery: Option<AutoRecovery>,
-    /// MariaDB release series, such as 10.11; `None` from an older agent.
-    #[serde(default)]
+    /// MariaDB release series, such as 10.11; `None` if unknown.
     pub mariadb_series: Option<ReleaseSeries>,
 }
 
@@ -338,28 +320,21 @@ pub struct SupervisorStatus {
     pub join_refusal: Option<String>,
     pub child: Option<SupervisedServerStatus>,
     /// Seconds since the Galera view or the local wsrep state last changed; `None` unless `mariadbd` answers SQL.
-    #[serde(default)]
     pub view_age_secs: Option<u64>,
     /// Describes the work still to do after reaching Synced: recording the epoch history, creating databases and users,
     /// upgrading system tables. `None` if all is done or `mariadbd` is down.
-    #[serde(default)]
     pub pending_post_sync: Option<String>,
-    #[serde(default)]
     pub maintenance_gate: OverrideAndCooldownStatus,
     /// Set if the last position recovery found an older position than the member had recorded, meaning that the disk
     /// lost commits.
-    #[serde(default)]
     pub position_regression: Option<PositionRegression>,
     /// Tables (`schema/table`) that had no data file at the last offline inspection. This includes healthy tables
     /// stored in InnoDB's system tablespace.
-    #[serde(default)]
     pub tables_without_files: Vec<String>,
     /// Number of consecutive position recovery failures; `None` from an older release.
-    #[serde(default)]
     pub position_recovery_failures: Option<u32>,
     /// Counter that grows while position recovery reads or writes. InnoDB crash recovery can take an hour, so callers
     /// watch this counter instead of using a fixed timeout.
-    #[serde(default)]
     pub position_recovery_progress: u64,
 }
 
@@ -400,16 +375,12 @@ pub struct SupervisedServerStatus {
     /// tables upgraded.
     pub startup_progress: u64,
     /// Idle time of the incoming state transfer; `None` unless one is running and has a donor.
-    #[serde(default)]
     pub joiner_stall: Option<TransferStall>,
     /// Idle time of the outgoing state transfer; `None` unless this member is a donor.
-    #[serde(default)]
     pub donor_stall: Option<TransferStall>,
     /// Size in bytes of a full SST from this member; `None` unless it is currently a donor.
-    #[serde(default)]
     pub donor_sst_bytes: Option<u64>,
     /// Progress of the incoming SST, if one is running.
-    #[serde(default)]
     pub sst_progress: Option<SstProgress>,
 }
 
@@ -433,7 +404,6 @@ impl SupervisedServerStatus {
 pub struct SstProgress {
     pub received_bytes: u64,
     /// Expected size of the SST; `None` if the donor does not report it.
-    #[serde(default)]
     pub total_bytes: Option<u64>,
     pub elapsed_secs: u64,
 }
@@ -474,7 +444,6 @@ pub struct TransferStall {
     pub stalled_secs: u64,
     pub timeout_secs: u64,
     /// Whether the transfer is an SST (`true`) or an IST (`false`); `None` if unknown.
-    #[serde(default)]
     pub is_sst: Option<bool>,
 }
 
@@ -515,10 +484,8 @@ pub struct WriteStall {
     /// Sessions that may hold the blocking lock, most likely first.
     pub lock_holders: Vec<String>,
     /// Whether the server's metadata lock list confirms `lock_holders`. If `false`, they are a guess.
-    #[serde(default)]
     pub lock_holders_confirmed: bool,
     /// A session that is confirmed to hold the lock through `LOCK TABLES` and has been idle for a long time.
-    #[serde(default)]
     pub idle_lock_session_id: Option<u64>,
 }
 
@@ -572,46 +539,34 @@ pub struct HostStatus {
     /// Free bytes on the data directory's file system.
     pub free_bytes: Option<u64>,
     /// Size in bytes of the data directory's file system.
-    #[serde(default)]
     pub total_bytes: Option<u64>,
     /// What uses the space on that file system. Measured only while it is nearly full.
-    #[serde(default)]
     pub disk_usage: Option<DiskUsage>,
     /// Free inodes on the data directory's file system.
     pub free_inodes: Option<u64>,
     /// Duration of a small test write and fsync on the data disk; `None` while the write hangs.
     pub write_latency_ms: Option<u64>,
     /// Set if the test write on the data disk hangs or fails; `None` if it succeeded or has not run yet.
-    #[serde(default)]
     pub datadir_write_error: Option<String>,
     /// Seconds for which `datadir_write_error` has been set.
-    #[serde(default)]
     pub datadir_write_error_secs: u64,
     /// Set if a test write in the temporary directory hangs or fails. Sorts and `ALTER TABLE` need that directory.
-    #[serde(default)]
     pub tmpdir_write_error: Option<String>,
     /// Seconds for which `tmpdir_write_error` has been set.
-    #[serde(default)]
     pub tmpdir_write_error_secs: u64,
     /// Set if a test write in the log directory hangs or fails. SST scripts exit at once if they cannot log.
-    #[serde(default)]
     pub logdir_write_error: Option<String>,
     /// Whether the `backup` job is deployed on this VM, even if it is stopped.
-    #[serde(default)]
     pub has_backup_job: bool,
     /// Status of the `backup` job; `None` if it is stopped or not deployed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_status: Option<Box<MemberBackupStatus>>,
     /// Free bytes for temporary files or for logs, whichever is smaller.
-    #[serde(default)]
     pub ephemeral_free_bytes: Option<u64>,
     /// Bytes of `mariadbd`'s memory that are swapped out.
-    #[serde(default)]
     pub swapped_bytes: Option<u64>,
-    #[serde(default)]
     pub clock_unix_secs: Option<u64>,
     /// Of the TLS certificates configured for this member and its agent, the one that expires first.
-    #[serde(default)]
     pub next_expiring_certificate: Option<CertificateExpiry>,
     /// One-minute load average.
     pub load_average: Option<f64>,

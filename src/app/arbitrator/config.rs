@@ -37,9 +37,6 @@ pub struct ArbitratorConfig {
     /// Timeout for one request to a member's agent.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub agent_timeout: Duration,
-    /// Time between sending SIGTERM and SIGKILL to garbd.
-    #[serde(deserialize_with = "host::config::deserialize_duration")]
-    pub stop_timeout: Duration,
 }
 
 /// Settings for `garbd`, Galera's arbitrator daemon.

@@ -26,6 +26,8 @@ const POLL_INTERVAL_VOTING: Duration = Duration::from_secs(5);
 const POLL_INTERVAL_NOT_VOTING: Duration = Duration::from_secs(2);
 /// Uptime after which garbd's crash count, and with it the restart backoff, is reset.
 const STABLE_UPTIME: Duration = Duration::from_secs(60);
+/// Time between sending SIGTERM and SIGKILL to garbd.
+pub const GARBD_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The arbitrator's current status, written by its supervisor and served by its HTTP API.
 pub type SharedArbitratorStatus = Arc<Mutex<ArbitratorStatus>>;
@@ -150,7 +152,7 @@ impl ArbitratorSupervisor {
         // The last poll still reflects garbd's vote, so poll again before the next decision.
         self.last_polled_at = None;
         match garbd_kill_reason(&garbd.poll_status(self.config.garbd.galera_port), reason) {
-            None => garbd.stop_gracefully(self.config.stop_timeout).context("could not stop garbd gracefully"),
+            None => garbd.stop_gracefully(GARBD_STOP_TIMEOUT).context("could not stop garbd gracefully"),
             Some(reason) => {
                 log::warn("garbd.killed", &[("reason", &reason)]);
                 garbd.kill().context("could not kill garbd")

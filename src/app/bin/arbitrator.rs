@@ -67,7 +67,8 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
         startup_setup::drop_privileges(&config.user)?;
         // Allow for a member poll in progress, followed by garbd's own stop timeout.
-        return stop(arguments, &daemon, config.agent_timeout + config.stop_timeout + Duration::from_secs(15));
+        let timeout = config.agent_timeout + supervisor::GARBD_STOP_TIMEOUT + Duration::from_secs(15);
+        return stop(arguments, &daemon, timeout);
     }
     Daemon::reset_priority_and_session();
     let required_paths = PathsToPrepare {

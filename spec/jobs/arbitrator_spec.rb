@@ -40,6 +40,10 @@ RSpec.describe 'job arbitrator', type: :rendering do
     end
   end
 
+  it 'uses the agent timeout of the members' do
+    expect(arbitrator(all_links(mariadb: { 'agent_timeout' => '7s' }))['agent_timeout']).to eq('7s')
+  end
+
   it 'fails without the links, or on an instance that is not an arbitrator' do
     expect { arbitrator({}) }.to raise_error(JobTemplates::MissingLink)
     expect { arbitrator(all_links, index: 2) }.to raise_error(/id-2 is not in the arbitrator link/)

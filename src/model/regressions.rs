@@ -28,7 +28,7 @@ use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::datadir::FileState;
 use protocol::types::epoch::{Epoch, EpochHistory};
 use protocol::types::fence::BootstrapRequest;
-use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase, SupervisorPollResult};
+use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
 use protocol::types::process_and_crashes::ProcessId;
 
@@ -943,19 +943,15 @@ fn view_after_manual_promotion_is_not_pc_recovery() {
 #[test]
 fn permanent_conditions_are_not_reported_as_transient() {
     let branch = |n, id| primary_member(n, 50, &[0, 1]).with_member_state(state_with_epochs(&[(1, 0), (id, 48)]));
-    let old = down_member(0, 9).with_position_recovery_failures(0).with(|o| {
-        if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
-            supervisor.position_recovery_failures = None;
-        }
-    });
+    let failing = down_member(0, 9).with_position_recovery_failures(u32::MAX);
     let rows = [
         (
             [reachable(branch(0, 9)), reachable(branch(1, 10)), reachable(down_member(2, 40))],
             "same view, different epoch histories",
         ),
         (
-            [reachable(old), reachable(down_member(1, 8)), reachable(down_member(2, 7))],
-            "an older release reports no count of recovery failures",
+            [reachable(failing), reachable(down_member(1, 8)), reachable(down_member(2, 7))],
+            "position recovery keeps failing",
         ),
     ];
     check_all_rows(rows, |(statuses, case)| {

@@ -94,7 +94,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             maintenance_gate: OverrideAndCooldownStatus::default(),
             position_regression: None,
             tables_without_files: Vec::new(),
-            position_recovery_failures: Some(0),
+            position_recovery_failures: 0,
             position_recovery_progress: 0,
         })),
         process: None,
@@ -426,7 +426,7 @@ impl Observation {
     pub fn with_position_recovery_failures(self, failures: u32) -> Observation {
         self.with_unknown_position(UnknownPositionReason::RecoveryFailed).with(|o| {
             if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
-                supervisor.position_recovery_failures = Some(failures);
+                supervisor.position_recovery_failures = failures;
             }
         })
     }

@@ -38,7 +38,7 @@ impl Supervisor {
             maintenance_gate: self.maintenance_gate.status(self.now),
             position_regression: self.recovered.regression,
             tables_without_files: self.recovered.tables_without_files.clone(),
-            position_recovery_failures: Some(self.recovered.failures),
+            position_recovery_failures: self.recovered.failures,
             position_recovery_progress: 0,
         }
     }

@@ -55,7 +55,7 @@ fn every_failure_schedules_a_retry() {
     }
     fn recover_after_failure(vm: &mut TestExecutor) {
         vm.recover(failed_recovery());
-        assert_eq!(vm.supervisor.status().position_recovery_failures, Some(1));
+        assert_eq!(vm.supervisor.status().position_recovery_failures, 1);
         assert_eq!(vm.at(4).tick(), "PrepareDatadir");
         vm.send(SupervisorEvent::DatadirPrepared(Ok(())));
         vm.recover(at_seqno(9));

@@ -178,7 +178,7 @@ impl Observation {
     /// retryable way or the supervisor does not answer.
     fn position_recovery_failures(&self) -> Option<u32> {
         let failed = self.position_status.is_position_recovery_retryable();
-        self.supervisor.status().filter(|_| failed).map(|s| s.position_recovery_failures.unwrap_or(u32::MAX))
+        self.supervisor.status().filter(|_| failed).map(|s| s.position_recovery_failures)
     }
 
     /// Returns whether two members, both in a primary component, are in the same view.
@@ -331,8 +331,8 @@ pub struct SupervisorStatus {
     /// Tables (`schema/table`) that had no data file at the last offline inspection. This includes healthy tables
     /// stored in InnoDB's system tablespace.
     pub tables_without_files: Vec<String>,
-    /// Number of consecutive position recovery failures; `None` from an older release.
-    pub position_recovery_failures: Option<u32>,
+    /// Number of consecutive position recovery failures.
+    pub position_recovery_failures: u32,
     /// Counter that grows while position recovery reads or writes. InnoDB crash recovery can take an hour, so callers
     /// watch this counter instead of using a fixed timeout.
     pub position_recovery_progress: u64,

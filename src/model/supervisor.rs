@@ -293,11 +293,7 @@ impl SimWorld {
             self.stop_server_gracefully(i);
             self.nodes[i].saved_view = view;
             let was_last_member = remaining_component == RemainingComponent::Empty;
-            self.nodes[i].data_position().map(|position| CleanShutdown {
-                position,
-                was_last_member,
-                exited_cleanly: true,
-            })
+            self.nodes[i].data_position().map(|position| CleanShutdown { position, was_last_member })
         } else {
             self.crash_server(i, true);
             None

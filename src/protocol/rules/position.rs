@@ -28,7 +28,7 @@
 //! No single source is reliable, so each is checked against another:
 //!
 //! - Galera writes the final seqno to `grastate.dat` before InnoDB has shut down. The seqno counts only if the error
-//!   log or the member state confirms that the shutdown completed.
+//!   log confirms that the shutdown completed.
 //! - Galera zeroes `grastate.dat` when it requests a state transfer, during DDL and after an inconsistency vote. A
 //!   zeroed file therefore never means that there is no data. The recovered position is exact only if the cause is
 //!   known to be a join that left the data intact.
@@ -253,19 +253,13 @@ pub fn position_from_files(
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::SstNotSynced);
     }
     let clean = grastate.and_then(|s| s.clean_shutdown_position());
-    // A data directory that was moved away and back is trusted if it is still at the recorded shutdown position.
-    if last_run.datadir_replaced
-        && disk.has_data()
-        && (clean.is_none() || clean != member_state.data.clean_shutdown_position)
-    {
+    if last_run.datadir_replaced && disk.has_data() {
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::DatadirReplaced);
     }
     // Galera writes grastate.dat before InnoDB shuts down. A server killed in between claims commits that may not be on
     // disk (`innodb_flush_log_at_trx_commit` 0 or 2), so the shutdown must be confirmed. The log counts only for the
     // supervised run, because after a power failure its last run may be an earlier one.
-    let is_clean_shutdown =
-        |position: &Position| last_run.clean_shutdown || member_state.data.clean_shutdown_position == Some(*position);
-    if let Some(position) = clean.filter(is_clean_shutdown) {
+    if let Some(position) = clean.filter(|_| last_run.clean_shutdown) {
         return PositionOrRecoveryNeeded::Determined(
             match disk.gcache_state_uuid.filter(|h| *h != position.state_uuid()) {
                 Some(other) => state_uuid_conflict(position, other),
@@ -656,21 +650,8 @@ mod tests {
             assert_eq!(label(position_from_files(&disk, member_state, &ended)), expected, "{case}");
         });
         let clean_disk = disk(grastate(STATE_UUID, 13), Some(STATE_UUID));
-        let ended = |seqno| {
-            state_from(MemberStateFields::default().with(|s| s.data.clean_shutdown_position = Some(position_at(seqno))))
-        };
-        let rows = [
-            (&fresh, "recover", "the shutdown is unconfirmed"),
-            (&ended(13), "clean stop", "the log is lost, but the member state confirms the shutdown"),
-            (&ended(9), "recover", "the member state confirms only an earlier shutdown"),
-        ];
-        check_all_rows(rows, |(member_state, expected, case)| {
-            assert_eq!(
-                label(position_from_files(&clean_disk, member_state, &LastRunEvidence::default())),
-                expected,
-                "{case}"
-            );
-        });
+        let unconfirmed = position_from_files(&clean_disk, &fresh, &LastRunEvidence::default());
+        assert_eq!(label(unconfirmed), "recover", "the log does not confirm the shutdown");
         for (seqno, expected) in
             [(13, PositionSource::CleanShutdown), (9, PositionSource::WsrepRecover), (17, PositionSource::WsrepRecover)]
         {

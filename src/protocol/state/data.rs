@@ -20,10 +20,6 @@ pub struct DataState {
     /// flushed. A start can raise it to a position that the disk has already lost.
     #[serde(deserialize_with = "Option::deserialize")]
     pub durable_position: Option<Position>,
-    /// The position of the last clean shutdown, if the supervisor saw `mariadbd` exit successfully. Confirms that the
-    /// seqno in `grastate.dat` reached the disk, even if the error log is lost.
-    #[serde(deserialize_with = "Option::deserialize")]
-    pub clean_shutdown_position: Option<Position>,
     /// Set when an SST begins writing the data directory, and cleared once the supervisor has synced the files.
     #[serde(deserialize_with = "Option::deserialize")]
     pub unsynced_sst: Option<UnsyncedSst>,

@@ -102,8 +102,6 @@ pub struct CleanShutdown {
     pub position: Position,
     /// Whether this was the only member of the primary component when it stopped.
     pub was_last_member: bool,
-    /// Whether `mariadbd` exited successfully without being killed, so that all data up to `position` is on disk.
-    pub exited_cleanly: bool,
 }
 
 /// The facts that the supervisor collects from a Synced member for [`MemberState::record_synced`].

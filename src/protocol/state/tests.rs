@@ -318,12 +318,8 @@ fn clean_shutdown_never_lowers_durable_position() {
     check_all_rows(rows, |(before, position, last, case)| {
         let mut state = state_after(before);
         state.set_durable_position(position_at(9));
-        state.record_clean_shutdown(CleanShutdown { position, was_last_member: false, exited_cleanly: true });
-        assert_eq!(
-            (state.data.durable_position, state.last_view.last_to_leave_position, state.data.clean_shutdown_position),
-            (Some(last), None, Some(position)),
-            "{case}"
-        );
+        state.record_clean_shutdown(CleanShutdown { position, was_last_member: false });
+        assert_eq!((state.data.durable_position, state.last_view.last_to_leave_position), (Some(last), None), "{case}");
     });
 }
 

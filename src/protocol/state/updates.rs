@@ -371,7 +371,6 @@ impl MemberState {
     pub fn record_clean_shutdown(&mut self, shutdown: CleanShutdown) {
         let fields = &mut self.0;
         fields.last_view.last_to_leave_position = shutdown.was_last_member.then_some(shutdown.position);
-        fields.data.clean_shutdown_position = shutdown.exited_cleanly.then_some(shutdown.position);
         // Never move the durable position back: a member that did not catch up must remember what it once had.
         let last = fields.data.durable_position;
         let is_newer = last

@@ -43,11 +43,7 @@ impl Supervisor {
                     start_mode: server.process.start_mode,
                     sst: self.logged_sst(local),
                     rejected_as_ahead: false,
-                    clean_shutdown: clean_position.map(|position| CleanShutdown {
-                        position,
-                        was_last_member,
-                        exited_cleanly: false,
-                    }),
+                    clean_shutdown: clean_position.map(|position| CleanShutdown { position, was_last_member }),
                     saved_view: local.saved_view(),
                 });
                 self.log(stopped_event(status, clean_position));

@@ -890,7 +890,7 @@ fn exit_effects_depend_on_stop_reason() {
         ServerExit { stop_reason: Some(&abort), ..crashed },
         ServerExit { stop_reason: Some(&StopReason::AbortJointBootstrap), ..crashed },
     );
-    let clean_shutdown = Some(CleanShutdown { position: position_at(9), was_last_member: false, exited_cleanly: true });
+    let clean_shutdown = Some(CleanShutdown { position: position_at(9), was_last_member: true });
     let rows = [
         (crashed, "", "after a crash the view is tried again"),
         (
@@ -900,7 +900,7 @@ fn exit_effects_depend_on_stop_reason() {
         ),
         (
             ServerExit { clean_shutdown, ..joint_aborted },
-            "SaveFence [data.clean_shutdown_position]",
+            "SaveFence [last_view.last_to_leave_position]",
             "the fence is written first, in case the disk is full",
         ),
         (aborted, "[last_view.view] MoveGvwstate", "the view is saved before the file is moved"),

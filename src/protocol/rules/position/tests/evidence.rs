@@ -137,25 +137,14 @@ fn recorded_bootstrap_is_not_reported_as_manual() {
 }
 
 #[test]
-fn replaced_datadir_is_trusted_only_at_shutdown_position() {
-    let rows = [
-        (13, Some(13), false, "moved away and back"),
-        (9, Some(13), true, "an older copy"),
-        (-1, None, true, "no shutdown position after a crash"),
-    ];
-    check_all_rows(rows, |(claimed, ended, suspected, case)| {
-        let member_state =
-            state_from(MemberStateFields::default().with(|s| s.data.clean_shutdown_position = ended.map(position_at)));
+fn replaced_datadir_is_suspect_even_after_a_clean_shutdown() {
+    check_all_rows([13, -1], |seqno| {
         let actual = position_from_files(
-            &disk(grastate(STATE_UUID, claimed), Some(STATE_UUID)),
-            &member_state,
-            &LastRunEvidence { datadir_replaced: true, ..LastRunEvidence::default() },
+            &disk(grastate(STATE_UUID, seqno), Some(STATE_UUID)),
+            &MemberState::default(),
+            &LastRunEvidence { datadir_replaced: true, clean_shutdown: true, ..LastRunEvidence::default() },
         );
-        assert_eq!(
-            actual == PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::DatadirReplaced),
-            suspected,
-            "{case}: {actual:?}"
-        );
+        assert_eq!(actual, PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::DatadirReplaced), "{seqno}");
     });
 }
 

@@ -161,17 +161,17 @@ impl SupervisorExecutor {
     fn run_event_loop(&mut self, queue: &Receiver<QueuedInput>) -> Result<ProgramExit> {
         self.dispatch(SupervisorEvent::Started)?;
         loop {
-            match queue.recv_timeout(self.supervisor.next_wakeup().saturating_duration_since(Instant::now())) {
-                Ok(QueuedInput::Event(event)) => self.dispatch(*event)?,
-                Ok(QueuedInput::Request(request)) => self.dispatch_request(*request)?,
-                // Always a timeout, because the executor itself holds a sender.
-                Err(_) => {}
-            }
             if self.exit.is_none() {
                 self.dispatch(SupervisorEvent::Tick)?;
             }
             if let Some(exit) = self.exit {
                 return Ok(exit);
+            }
+            match queue.recv_timeout(self.supervisor.next_wakeup().saturating_duration_since(Instant::now())) {
+                Ok(QueuedInput::Event(event)) => self.dispatch(*event)?,
+                Ok(QueuedInput::Request(request)) => self.dispatch_request(*request)?,
+                // Always a timeout, because the executor itself holds a sender.
+                Err(_) => {}
             }
         }
     }

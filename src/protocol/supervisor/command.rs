@@ -169,7 +169,7 @@ pub enum AfterEffects {
     /// Replies with this message if the data directory was moved, even if a later effect failed.
     ConfirmAbandon(String),
 
-    // A failure is only logged, because a full disk must not delay these steps. The next start infers the missing state.
+    // A failure is only logged, because a full disk must not delay these steps. The next start infers the state.
     LogFailure,
     FinishPromotionIfCommitted,
     SendStopSignal {

@@ -9,6 +9,7 @@ use super::event::EffectsOutcome;
 use super::running::post_sync::PostSyncResult;
 use super::transitions::{Effect, Transitions};
 use super::{Supervisor, SupervisorStage};
+use crate::exit_codes::ProgramExit;
 use crate::log_event::LogEvent;
 use crate::state::MemberState;
 use crate::types::control::ControlReply;
@@ -122,6 +123,11 @@ impl Supervisor {
     fn on_effect_failed(&mut self, reason: String, next: AfterEffects, was_data_moved: bool) {
         let save_failed = LogEvent::error("state.save_failed", &[("reason", &reason)]);
         match next {
+            // A new supervisor would retry with a position recovery, although the server runs. Let monit retry instead.
+            AfterEffects::AdoptServer(_) if matches!(self.stage, SupervisorStage::Preparing) => {
+                self.on_step_failed(reason);
+                self.commands.push(SupervisorCommand::Exit(ProgramExit::Failed));
+            }
             AfterEffects::RetryOnFailure
             | AfterEffects::AdoptServer(_)
             | AfterEffects::PublishPosition(_)

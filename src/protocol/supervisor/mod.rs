@@ -17,7 +17,7 @@
 //!     +------------------------- Stopping -----------------+
 //! ```
 //!
-//! If `mariadbd` exits unexpectedly, the supervisor exits with the same status, and monit decides whether to restart it.
+//! If `mariadbd` exits unexpectedly, the supervisor exits with the same status, and leaves the restart to monit.
 //!
 //! | Module | Handles |
 //! |---|---|

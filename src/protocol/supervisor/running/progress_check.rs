@@ -1,5 +1,5 @@
-//! The periodic check of a running `mariadbd`. It feeds the watchdogs, persists a state transfer in progress, and aborts
-//! a stuck server or transfer unless maintenance mode forbids that.
+//! The periodic check of a running `mariadbd`. It feeds the watchdogs, persists a state transfer in progress, and
+//! aborts a stuck server or transfer unless maintenance mode forbids that.
 
 use galera::log_markers::{
     detect_transfer_kind, has_received_sst, is_donor_selected, is_in_primary_component, is_state_transfer_required,

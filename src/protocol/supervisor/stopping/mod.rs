@@ -38,6 +38,8 @@ use crate::types::observation::SqlProbe;
 pub const ISOLATION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Base timeout for the final probe, so that a hung server is still stopped.
 const FINAL_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+/// A longer gap between two ticks means that the event loop was blocked, for example by a write to a slow disk.
+const MAX_TICK_GAP: Duration = Duration::from_secs(1);
 /// Interval between the final probes of a joiner that is given time to leave its group.
 const JOINER_PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -57,7 +59,7 @@ pub(super) struct PendingStop {
     kill_timeout: Duration,
     requested_at: Instant,
     final_probe: FinalProbeState,
-    /// Whether the server was told to isolate itself from its peers. The stop can then no longer be canceled.
+    /// Whether the server has begun to isolate itself from its peers. The stop can then no longer be canceled.
     is_isolating: bool,
     /// Size of the primary view that a joiner has to leave; 0 if it is in none.
     joiner_view_size: usize,
@@ -69,6 +71,7 @@ pub(super) struct PendingStop {
 enum FinalProbeState {
     Running {
         deadline: Instant,
+        last_tick_at: Instant,
         /// The steps that have already extended the deadline.
         steps: Vec<FinalProbeStep>,
     },
@@ -145,13 +148,13 @@ impl Supervisor {
         let previous_wsrep = self.running_server().and_then(|server| server.last_wsrep().cloned()).map(Box::new);
         let Some(stop) = self.stage.pending_stop_mut() else { return };
         let deadline = self.now + delay + FINAL_PROBE_TIMEOUT;
-        stop.final_probe = FinalProbeState::Running { deadline, steps: Vec::new() };
+        stop.final_probe = FinalProbeState::Running { deadline, last_tick_at: self.now, steps: Vec::new() };
         self.commands.push(SupervisorCommand::RunFinalProbe { delay, previous_wsrep });
     }
 
     pub(super) fn on_final_probe_progress(&mut self, step: FinalProbeStep) {
         let Some(stop) = self.stage.pending_stop_mut() else { return };
-        let FinalProbeState::Running { deadline, steps } = &mut stop.final_probe else { return };
+        let FinalProbeState::Running { deadline, steps, .. } = &mut stop.final_probe else { return };
         if steps.contains(&step) {
             return;
         }
@@ -186,7 +189,14 @@ impl Supervisor {
     /// Continues the stop without the final probe's result if that is overdue.
     pub(super) fn enforce_final_probe_timeout(&mut self) {
         let Some(stop) = self.stage.pending_stop_mut() else { return };
-        if matches!(stop.final_probe, FinalProbeState::Running { deadline, .. } if self.now > deadline) {
+        let FinalProbeState::Running { deadline, last_tick_at, .. } = &mut stop.final_probe else { return };
+        // Time in which the event loop was blocked does not count. The probe may have started late, or its request for
+        // an isolation may still be queued.
+        let gap = self.now.saturating_duration_since(std::mem::replace(last_tick_at, self.now));
+        if gap > MAX_TICK_GAP {
+            *deadline += gap;
+        }
+        if self.now > *deadline {
             self.inspect(AfterInspection::LetJoinerLeave);
         }
     }
@@ -266,7 +276,8 @@ impl Supervisor {
         let signal = if is_server_alive { signal } else { "none" };
         let event = LogEvent::info("mariadbd.stopping", &[("signal", &signal), ("reason", &reason)])
             .with_journal(json!({ "signal": signal, "reason": reason.to_string() }));
-        self.commands.extend([event.into(), command]);
+        // Signal first, so that a slow journal write does not shorten the time before SIGKILL.
+        self.commands.extend([command, event.into()]);
         let watchdog = server.shutdown_watchdog(&reason, kill_timeout, requested_at, self.now);
         let stopping = StoppingServer { process: server.process, reason, watchdog, remaining_component };
         self.set_stage(SupervisorStage::Stopping(Box::new(stopping)));

@@ -68,9 +68,9 @@ proptest! {
             vm.send(SupervisorEvent::Terminate);
         }
         let exits = |_| {
-            vm.now += Duration::from_secs(5);
+            vm.now += Duration::from_secs(1);
             finish_background_work(&mut vm).contains("Exit(") || vm.tick().contains("Exit(")
         };
-        prop_assert!(has_exited || (0..12).any(exits));
+        prop_assert!(has_exited || (0..60).any(exits));
     }
 }

@@ -94,6 +94,17 @@ fn external_changes_are_noticed_before_each_poll() {
 }
 
 #[test]
+fn failed_adoption_is_retried_without_a_position_recovery() {
+    for (mut vm, expected) in
+        [(TestExecutor::new(|_| ()), "step.failed Exit(1)"), (TestExecutor::waiting(), "step.failed")]
+    {
+        let outcome = EffectsOutcome { error: Some("disk full".into()), ..Default::default() };
+        let next = command::AfterEffects::AdoptServer(unsupervised_server());
+        assert_eq!(vm.send(SupervisorEvent::Applied(outcome, next)), expected);
+    }
+}
+
+#[test]
 fn unchanged_decision_is_logged_once() {
     let mut vm = TestExecutor::waiting_with(|initial| initial.consecutive_crashes = 3);
     assert_eq!([vm.poll(unreachable_peers()), vm.poll(unreachable_peers())], ["start.decided", ""]);

@@ -28,7 +28,7 @@ fn drain_moves_the_clients_and_saves_the_leave_before_the_signal() {
     assert_eq!(vm.supervisor.phase(), SupervisorPhase::Stopping);
     assert_eq!(vm.request(stop_request(false)), "SaveFence StopServer InProgress", "the drain is not cut short");
     assert_eq!(vm.report(ServerEvent::ClientsDrained), "RunFinalProbe");
-    assert_eq!(vm.finish_final_probe(synced_wsrep()), "SaveState mariadbd.stopping TerminateServer");
+    assert_eq!(vm.finish_final_probe(synced_wsrep()), "SaveState TerminateServer mariadbd.stopping");
     vm.assert_output("TerminateServer { preserve_gvwstate: false }");
     assert_eq!(vm.supervisor.status().child.unwrap().pid, PID);
     write_clean_grastate(&mut vm);
@@ -65,7 +65,7 @@ fn full_disk_does_not_prevent_a_stop() {
     assert_eq!(vm.request(stop_request(false)), "SaveFence StopServer RunFinalProbe InProgress");
     assert_eq!(vm.supervisor.status().detail, "stopping mariadbd: requested by alice");
     vm.failing_effect = Some("SaveState");
-    assert_eq!(vm.finish_final_probe(synced_wsrep()), "state.save_failed mariadbd.stopping TerminateServer");
+    assert_eq!(vm.finish_final_probe(synced_wsrep()), "state.save_failed TerminateServer mariadbd.stopping");
     write_clean_grastate(&mut vm);
     assert_eq!(vm.exit_server(true), "CleanUpAfterServer mariadbd.stopped state.save_failed RecoverPosition");
 }
@@ -90,6 +90,16 @@ fn hung_final_probe_times_out() {
     });
 }
 
+// A journal write on a saturated disk can block the event loop while the probe's result is already queued.
+#[test]
+fn blocked_event_loop_does_not_skip_the_isolation() {
+    let mut vm = TestExecutor::non_primary();
+    vm.send(SupervisorEvent::Terminate);
+    assert_eq!(vm.at(30).tick(), "");
+    require_isolation(&mut vm);
+    assert_eq!(vm.first_second_with("TerminateServer"), Some(54));
+}
+
 #[test]
 fn drain_takes_over_a_stop_in_progress() {
     for is_signaled in [false, true] {
@@ -109,9 +119,9 @@ fn server_gets_sigterm_only_if_it_has_opened_sql() {
     let mut without_quorum = joiner_in_view(&[0, 1]);
     without_quorum.sample.local.error_log.clear();
     let rows = [
-        (without_quorum, None, "mariadbd.stopping KillServer"),
-        (joiner_in_view(&[0]), None, "mariadbd.stopping KillServer"),
-        (joiner_in_view(&[0, 1]), synced_wsrep(), "SaveState mariadbd.stopping TerminateServer"),
+        (without_quorum, None, "KillServer mariadbd.stopping"),
+        (joiner_in_view(&[0]), None, "KillServer mariadbd.stopping"),
+        (joiner_in_view(&[0, 1]), synced_wsrep(), "SaveState TerminateServer mariadbd.stopping"),
     ];
     check_all_rows(rows, |(mut vm, wsrep, expected)| {
         vm.send(SupervisorEvent::Terminate);
@@ -125,9 +135,10 @@ fn joiner_leaves_its_group_instead_of_being_killed() {
     vm.send(SupervisorEvent::Terminate);
     assert_eq!(vm.finish_final_probe(None), "KillJoinerScripts leave.transfer_aborted RunFinalProbe");
     assert_eq!(vm.at(1).finish_final_probe(None), "KillJoinerScripts RunFinalProbe");
-    assert_eq!([vm.at(4).tick(), vm.at(5).tick()], ["", "KillJoinerScripts"], "a hung probe is not repeated");
+    assert_eq!(vm.first_second_with("KillJoinerScripts"), Some(5));
+    assert_eq!(vm.tick(), "KillJoinerScripts", "a hung probe is not repeated");
     vm.sample.local.is_server_alive = false;
-    assert_eq!(vm.exit_server(false), "mariadbd.stopping KillServer CleanUpAfterServer mariadbd.stopped");
+    assert_eq!(vm.exit_server(false), "KillServer mariadbd.stopping CleanUpAfterServer mariadbd.stopped");
     vm.assert_output(r#"("signal", "none")"#);
     assert_eq!(vm.tick(), "Exit(0)");
 }
@@ -156,7 +167,7 @@ fn abort_is_canceled_if_the_start_succeeds_before_an_isolation() {
 
 #[test]
 fn abort_of_a_joint_bootstrap_is_canceled_if_its_view_forms() {
-    let killed = "mariadbd.stopping KillServer";
+    let killed = "KillServer mariadbd.stopping";
     for (forms, is_isolating, expected) in
         [(false, false, killed), (true, false, "stop.canceled"), (true, true, killed)]
     {

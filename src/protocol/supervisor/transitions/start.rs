@@ -119,7 +119,11 @@ impl Transitions<'_> {
                 Position::new(position.state_uuid(), *diverged_at)
             }
             JoinRefused::StateUuidMismatch { .. } => None,
-            _ => return Vec::new(),
+            JoinRefused::ClusterStateUuidUnknown
+            | JoinRefused::NotAppliedYet { .. }
+            | JoinRefused::BootstrapUnrecorded(_)
+            | JoinRefused::ForkedHistory(_)
+            | JoinRefused::OwnPositionUnknown(_) => return Vec::new(),
         };
         self.update_state(|state| state.mark_diverged(diverged_at))
     }

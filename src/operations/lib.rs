@@ -6,7 +6,7 @@
 //! - Deploy checks: [`cluster_rename`], [`rejected_options`], [`post_start`].
 //! - Planned changes: [`rolling_work_precheck`], [`upgrade_check`], [`removed_options`].
 //! - Stalled writes: [`stall_damping`], [`lock_holder_kill`].
-//! - Monitoring: [`global_status`], [`journal_stats`], [`sst_oom_detector`], [`write_rate`].
+//! - Monitoring: [`global_status`], [`journal_stats`], [`sst_and_oom_events`], [`write_rate`].
 //! - Backups and the binlog archive: [`backup`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 
@@ -19,7 +19,7 @@ pub mod post_start;
 pub mod rejected_options;
 pub mod removed_options;
 pub mod rolling_work_precheck;
-pub mod sst_oom_detector;
+pub mod sst_and_oom_events;
 pub mod stall_damping;
 pub mod upgrade_check;
 pub mod write_rate;

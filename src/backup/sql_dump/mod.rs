@@ -1,6 +1,6 @@
 //! The `dump` command: writes a database or some tables from a backup to standard output as SQL.
 
-mod loadable;
+mod strip_definers;
 
 use std::fs::File;
 use std::io::{BufReader, BufWriter, IsTerminal};
@@ -145,7 +145,7 @@ fn run_mariadb_dump(
     // A meter would garble a dump that is shown on the same terminal.
     let _meter = (!output.is_terminal()).then(|| ProgressMeter::for_activity("Writing the dump"));
     server.run_with_stall_and_disk_watchdog("the dump", move || {
-        let replaced_definers = loadable::copy_as_loadable(BufReader::new(dump), BufWriter::new(output))
+        let replaced_definers = strip_definers::copy_as_loadable(BufReader::new(dump), BufWriter::new(output))
             .context("could not write the dump")?;
         ensure_tool_succeeded("mariadb-dump", dumper.0.wait()?, &log_path)?;
         Ok(replaced_definers)

@@ -9,7 +9,7 @@ use host::random::random_uuid;
 
 use super::TableName;
 use super::api::{Checksum, ChunkQuery, Key, KeyRange, MAX_LISTED_ROWS, Read, ReadResponse, TableDescription};
-use super::confirmation::{STABLE_ROUNDS, Suspect, Verdict, all_equal, group_members, relative_to_first};
+use super::confirmation::{ConfirmationVerdict, STABLE_ROUNDS, Suspect, all_equal, group_members, relative_to_first};
 use super::pacing::{FIRST_CHUNK_ROWS, limit_chunk_rows, next_chunk_rows};
 use super::report::TableOutcome;
 use super::session::{CheckSession, Participants, sleep_with_jitter};
@@ -35,12 +35,12 @@ pub(super) fn compare_table(session: &mut CheckSession, table: &TableName) -> Re
     while !all_equal(&descriptions.values) {
         sleep_with_jitter()?;
         match descriptions.on_round(describe()?, STABLE_ROUNDS) {
-            Verdict::Different => {
+            ConfirmationVerdict::Different => {
                 let groups = group_members(&session.participants.names(), &[&descriptions.values]);
                 return Ok(TableOutcome::DefinitionDiffers { groups });
             }
-            Verdict::Unsettled => bail!("the table's definition keeps changing"),
-            Verdict::Equal | Verdict::Pending => {}
+            ConfirmationVerdict::Unsettled => bail!("the table's definition keeps changing"),
+            ConfirmationVerdict::Equal | ConfirmationVerdict::Pending => {}
         }
     }
     let Some(description) = descriptions.values.pop().flatten() else { return Ok(TableOutcome::Dropped) };
@@ -90,18 +90,18 @@ impl<K: Ord + Clone, V: PartialEq + Clone> Findings<K, V> {
         &mut self,
         mismatches: Mismatches<K, V>,
         mut reread: impl FnMut(Vec<K>) -> Result<Mismatches<K, V>>,
-        judge: impl Fn(&mut Suspect<V>, Vec<V>) -> Verdict,
+        judge: impl Fn(&mut Suspect<V>, Vec<V>) -> ConfirmationVerdict,
     ) -> Result<()> {
         let mut suspects: BTreeMap<K, _> = mismatches.into_iter().map(|(key, v)| (key, Suspect::new(v))).collect();
         while !suspects.is_empty() {
             let mut current = reread(suspects.keys().cloned().collect())?;
             suspects.retain(|key, suspect| {
-                let verdict = current.remove(key).map_or(Verdict::Equal, |values| judge(suspect, values));
-                if verdict == Verdict::Different {
+                let verdict = current.remove(key).map_or(ConfirmationVerdict::Equal, |values| judge(suspect, values));
+                if verdict == ConfirmationVerdict::Different {
                     self.confirmed.insert(key.clone(), suspect.values.clone());
                 }
-                self.is_unsettled |= verdict == Verdict::Unsettled;
-                verdict == Verdict::Pending
+                self.is_unsettled |= verdict == ConfirmationVerdict::Unsettled;
+                verdict == ConfirmationVerdict::Pending
             });
             if !suspects.is_empty() {
                 sleep_with_jitter()?;

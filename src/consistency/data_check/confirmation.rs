@@ -11,7 +11,7 @@ use super::api::Checksum;
 pub(super) const STABLE_ROUNDS: u32 = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ConfirmationVerdict {
     Equal,
     Different,
     /// Another round is needed.
@@ -34,7 +34,7 @@ impl<T: PartialEq> Suspect<T> {
         Suspect { has_changed: vec![false; values.len()], values, stable_rounds: 0, rounds: 0 }
     }
 
-    pub fn on_round(&mut self, values: Vec<T>, required_rounds: u32) -> Verdict {
+    pub fn on_round(&mut self, values: Vec<T>, required_rounds: u32) -> ConfirmationVerdict {
         for ((has_changed, old), new) in self.has_changed.iter_mut().zip(&self.values).zip(&values) {
             *has_changed |= old != new;
         }
@@ -42,21 +42,21 @@ impl<T: PartialEq> Suspect<T> {
         self.rounds += 1;
         self.values = values;
         if all_equal(&self.values) {
-            Verdict::Equal
+            ConfirmationVerdict::Equal
         } else if self.stable_rounds >= required_rounds {
-            Verdict::Different
+            ConfirmationVerdict::Different
         } else if self.rounds >= 5 * required_rounds {
-            Verdict::Unsettled
+            ConfirmationVerdict::Unsettled
         } else {
-            Verdict::Pending
+            ConfirmationVerdict::Pending
         }
     }
 
     /// Like [`Self::on_round`], for one row. A row that has changed on every member counts as equal, because a write
     /// set replaces the whole row. A busy row may never be read with the same value everywhere.
-    pub fn on_row_round(&mut self, values: Vec<T>) -> Verdict {
+    pub fn on_row_round(&mut self, values: Vec<T>) -> ConfirmationVerdict {
         let verdict = self.on_round(values, STABLE_ROUNDS);
-        if self.has_changed.iter().all(|has_changed| *has_changed) { Verdict::Equal } else { verdict }
+        if self.has_changed.iter().all(|has_changed| *has_changed) { ConfirmationVerdict::Equal } else { verdict }
     }
 }
 
@@ -92,19 +92,19 @@ mod tests {
     use super::*;
 
     /// Returns the first final verdict and its round. `values_in` returns the row's hashes in a round.
-    fn judge_row(values_in: fn(u32) -> [u32; 3]) -> (Verdict, u32) {
+    fn judge_row(values_in: fn(u32) -> [u32; 3]) -> (ConfirmationVerdict, u32) {
         let mut suspect = Suspect::new(values_in(0).to_vec());
         let mut verdicts = (1..).map(|round| (suspect.on_row_round(values_in(round).to_vec()), round));
-        verdicts.find(|(verdict, _)| *verdict != Verdict::Pending).unwrap()
+        verdicts.find(|(verdict, _)| *verdict != ConfirmationVerdict::Pending).unwrap()
     }
 
     #[test]
     fn only_a_stable_mismatch_is_a_difference() {
-        assert_eq!(judge_row(|_| [1, 1, 2]), (Verdict::Different, 10));
-        assert_eq!(judge_row(|round| [1, 1, if round < 10 { 2 } else { 1 }]), (Verdict::Equal, 10));
-        assert_eq!(judge_row(|round| [1, 1, if round < 4 { 2 } else { 3 }]), (Verdict::Different, 14));
-        assert_eq!(judge_row(|round| [round, round + 1, round + 2]), (Verdict::Equal, 1));
-        assert_eq!(judge_row(|round| [0, 0, round + 1]), (Verdict::Unsettled, 50));
+        assert_eq!(judge_row(|_| [1, 1, 2]), (ConfirmationVerdict::Different, 10));
+        assert_eq!(judge_row(|round| [1, 1, if round < 10 { 2 } else { 1 }]), (ConfirmationVerdict::Equal, 10));
+        assert_eq!(judge_row(|round| [1, 1, if round < 4 { 2 } else { 3 }]), (ConfirmationVerdict::Different, 14));
+        assert_eq!(judge_row(|round| [round, round + 1, round + 2]), (ConfirmationVerdict::Equal, 1));
+        assert_eq!(judge_row(|round| [0, 0, round + 1]), (ConfirmationVerdict::Unsettled, 50));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::api::{ChunkQuery, Key, KeyRange, KeyType, MAX_LISTED_ROWS, TableDescr
 const CHUNK_BUCKETS: u64 = 1024;
 
 #[derive(Debug, Clone)]
-pub(super) struct Column {
+pub(super) struct TableColumn {
     pub name: String,
     /// The type without its length, such as `varchar`.
     pub data_type: String,
@@ -24,7 +24,7 @@ pub(super) struct Column {
 #[derive(Debug, Clone)]
 pub(super) struct ChunkIndex {
     pub name: String,
-    pub columns: Vec<(Column, KeyType)>,
+    pub columns: Vec<(TableColumn, KeyType)>,
 }
 
 /// The compared columns of a table, and its key.
@@ -33,11 +33,11 @@ pub(super) struct TableLayout {
     pub name: TableName,
     /// Whether readers take a table lock, as in MyISAM and Aria.
     pub has_table_locks: bool,
-    pub columns: Vec<Column>,
+    pub columns: Vec<TableColumn>,
     pub index: Option<ChunkIndex>,
 }
 
-impl Column {
+impl TableColumn {
     /// Returns `None` for a column that cannot bound a chunk. MariaDB cannot use an index for an inequality on `ENUM`
     /// or `SET`, and the text of a `FLOAT` is not exact.
     pub fn key_type(&self) -> Option<KeyType> {
@@ -88,7 +88,7 @@ impl Column {
 
 /// Returns an expression that hashes the columns. CRC32 is linear, so values that are swapped between rows would often
 /// leave the sum unchanged. The outer CRC32 hashes the decimal text of the inner one, which is not linear.
-fn hash_expression<'a>(columns: impl Iterator<Item = &'a Column>) -> String {
+fn hash_expression<'a>(columns: impl Iterator<Item = &'a TableColumn>) -> String {
     let inputs: String = columns.map(|column| format!(", {}", column.hash_input())).collect();
     format!("CRC32(CRC32(CONCAT_WS(',', ''{inputs})))")
 }
@@ -193,9 +193,9 @@ impl TableLayout {
 mod tests {
     use super::*;
 
-    fn column(name: &str, data_type: &str) -> Column {
+    fn column(name: &str, data_type: &str) -> TableColumn {
         let charset = (data_type == "varchar").then(|| "latin1".into());
-        Column { name: name.into(), data_type: data_type.into(), charset, collation: None, is_nullable: false }
+        TableColumn { name: name.into(), data_type: data_type.into(), charset, collation: None, is_nullable: false }
     }
 
     #[test]

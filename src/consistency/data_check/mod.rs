@@ -3,7 +3,7 @@
 //! A coordinator ([`run_data_check`]) sends reads to every member's agent, and compares the responses:
 //!
 //! 1. It divides each table into chunks by a unique key, and compares the chunks' checksums (`compare`, `pacing`). A
-//!    table without a usable key is read in one pass instead (`scan`).
+//!    table without a usable key is read in one pass instead (`keyless_scan`).
 //! 2. It narrows a mismatching chunk down to rows, and rereads those to rule out concurrent writes (`confirmation`).
 //! 3. It stores the result on every member (`record`).
 //!
@@ -12,12 +12,12 @@
 pub mod api;
 mod compare;
 mod confirmation;
+mod keyless_scan;
 mod layout;
 mod pacing;
 mod reader;
 mod record;
 mod report;
-mod scan;
 mod session;
 mod table_name;
 

@@ -10,8 +10,8 @@ use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
 use super::api::{Checksum, ChunkQuery, ListedTable, Read, ReadResponse};
-use super::layout::{ChunkIndex, Column, TableLayout};
-use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, scan};
+use super::layout::{ChunkIndex, TableColumn, TableLayout};
+use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, keyless_scan};
 use crate::store::ConsistencyStore;
 use crate::table_lock::lock_base_table;
 
@@ -35,7 +35,7 @@ pub fn run_read(server: &MariaDbConfig, store: &ConsistencyStore, read: &Read) -
 fn run_read_with_raw_errors(server: &MariaDbConfig, store: &ConsistencyStore, read: &Read) -> Result<ReadResponse> {
     let timeout = match read {
         Read::ListTables => LIST_TIMEOUT,
-        Read::Scan { is_first: true, .. } => scan::STALL_TIMEOUT,
+        Read::Scan { is_first: true, .. } => keyless_scan::STALL_TIMEOUT,
         _ => READ_TIMEOUT,
     };
     let mut connection = sql::connect_with_timeout(&server.socket, &server.admin_user, timeout)?;
@@ -59,9 +59,9 @@ fn run_read_with_raw_errors(server: &MariaDbConfig, store: &ConsistencyStore, re
         Read::Scan { table, layout_digest, scan_id, is_first, up_to_rows } => {
             if *is_first {
                 let layout = open_table(&mut connection, table, layout_digest)?;
-                scan::start_scan(*scan_id, server, connection, layout.scan_statement())?;
+                keyless_scan::start_scan(*scan_id, server, connection, layout.scan_statement())?;
             }
-            scan::advance_scan(*scan_id, *up_to_rows)?
+            keyless_scan::advance_scan(*scan_id, *up_to_rows)?
         }
     };
     Ok(ReadResponse { is_lagging, ..response })
@@ -136,7 +136,7 @@ fn query_layout(connection: &mut Conn, name: &TableName) -> Result<Option<TableL
     let columns = connection.exec_map(
         statement,
         names,
-        |(LossyUtf8Column(name), data_type, charset, collation, is_nullable)| Column {
+        |(LossyUtf8Column(name), data_type, charset, collation, is_nullable)| TableColumn {
             name,
             data_type,
             charset,

@@ -27,7 +27,7 @@ pub enum ClusterEvidence {
     /// The Galera view that one member reported, listed if the members' views differ.
     ReportedView {
         member: String,
-        /// `wsrep_cluster_conf_id`.
+        /// Number of the member's view (`wsrep_cluster_conf_id`).
         conf_id: u64,
         size: u32,
         /// `wsrep_incoming_addresses`.

@@ -9,7 +9,7 @@ use host::processes::{ProcessHandle, find_mariadbd};
 use host::unconfigured_job::UnconfiguredJob;
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::unconfigured_leave::{UnconfiguredMember, check_unconfigured_leave};
+use protocol::rules::leave_with_unreadable_config::{UnconfiguredMember, check_unconfigured_leave};
 
 use super::post_stop::wait_until_stopped;
 

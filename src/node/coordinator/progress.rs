@@ -34,7 +34,7 @@ enum ProgressOutput {
     Terminal,
     /// One line on stdout per message.
     PlainLines,
-    /// One event in the process's own log per message.
+    /// Writes each progress message to the log.
     Log,
 }
 

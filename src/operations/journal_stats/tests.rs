@@ -7,7 +7,7 @@ use protocol::types::observation::{SstProgress, StartMode, SupervisedServerStatu
 use serde_json::json;
 
 use super::*;
-use crate::sst_oom_detector::{SstAndOomDetector, SstOrOomEvent};
+use crate::sst_and_oom_events::{SstAndOomDetector, SstOrOomEvent};
 
 const SECS_PER_HOUR: u64 = 3600;
 

@@ -10,7 +10,7 @@
 //! - [`primary_component`]: groups observations into primary components.
 //! - [`join`]: whether a member can join without losing commits.
 //! - [`leave`]: whether a member can stop without endangering quorum or the only copy of some data.
-//! - [`unconfigured_leave`]: the same question for a member whose configuration cannot be loaded.
+//! - [`leave_with_unreadable_config`]: the same question for a member whose configuration cannot be loaded.
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`startup`]: the start decision, which combines the join, PC recovery and bootstrap rules.
@@ -39,6 +39,7 @@ pub mod health;
 pub mod join;
 pub mod joint_bootstrap;
 pub mod leave;
+pub mod leave_with_unreadable_config;
 pub mod pc_recovery;
 pub mod position;
 pub mod primary_component;
@@ -46,4 +47,3 @@ pub mod primary_origin;
 pub mod repair;
 pub mod startup;
 pub mod switchover;
-pub mod unconfigured_leave;

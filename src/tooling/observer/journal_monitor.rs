@@ -10,7 +10,7 @@ use host::config::MemberConfig;
 use host::datadir_and_galera_files::DataDir;
 use host::journal::Journal;
 use operations::journal_stats::compute_journal_stats;
-use operations::sst_oom_detector::{SstAndOomDetector, SstOrOomEvent};
+use operations::sst_and_oom_events::{SstAndOomDetector, SstOrOomEvent};
 use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURED_EVENT, SstMeasurement};
 use protocol::types::observation::Observation;
 use serde_json::json;

@@ -123,9 +123,11 @@ fn proven_bootstrap_runs_each_step_in_order() {
         harness.feed([all_down(), CommandResult::Done, CommandResult::Done]),
         ["pre-bootstrap mysql/1", "renew", "poll"]
     );
+    assert!(harness.coordinator.is_evaluating_proof());
     assert_eq!(harness.feed([all_down()]), ["intent 0"]);
     let persisted = intent_persisted(&harness.coordinator, [0, 2]);
     assert_eq!(harness.feed([CommandResult::Done, CommandResult::Done]), ["intent 2", "poll [0, 2]"]);
+    assert!(!harness.coordinator.is_evaluating_proof());
     // Fences are not renewed between decision and bootstrap, so that an expired fence is noticed.
     harness.now_secs = 9;
     assert_eq!(harness.feed([persisted, CommandResult::Done]), ["Bootstrap 1", "renew"]);

@@ -125,6 +125,7 @@ mod tests {
             (stuck().with_wsrep(|w| w.desync_count = 0), false, "applies its queue after a transfer"),
             (stuck().with_wsrep(|w| w.desync = true), false, "wsrep_desync = ON"),
             (with_grastate(STATE_UUID, 9), false, "backup or global read lock"),
+            (with_grastate(STATE_UUID, 0), false, "the same before the first commit"),
             (with_grastate(Uuid::NIL, -1), false, "the lock waits for a DDL"),
             (stuck().with(|o| o.disk.grastate = FileState::Absent), false, "no evidence against a lock"),
             (stuck().with_wsrep(|w| w.ready = true), false, "serves clients"),

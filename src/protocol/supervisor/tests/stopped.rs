@@ -138,6 +138,15 @@ fn full_disk_is_named_as_the_cause_of_a_refused_join() {
 }
 
 #[test]
+fn wait_for_a_repair_source_is_a_warning() {
+    let mut vm = TestExecutor::recovering_with(|i| i.member_state.current.set_repair_source(Some("mysql/2")));
+    vm.sample.local.disk = empty_member(0).disk;
+    vm.recover(PositionStatus::Empty);
+    assert_eq!(vm.poll(vec![reachable(primary_member(1, 20, &[1])), unreachable_peer(2)]), "start.decided");
+    vm.assert_output("Some(Warn)");
+}
+
+#[test]
 fn slow_fingerprint_requires_another_poll() {
     for (secs, first_poll_starts) in [(1, true), (2, false)] {
         let mut vm = TestExecutor::waiting();

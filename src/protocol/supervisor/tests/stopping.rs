@@ -144,6 +144,15 @@ fn joiner_leaves_its_group_instead_of_being_killed() {
 }
 
 #[test]
+fn joiner_leaves_its_group_after_a_log_rotation() {
+    let mut vm = joiner_in_view(&[0, 1]);
+    vm.at(1).tick();
+    vm.sample.local.error_log.clear();
+    vm.send(SupervisorEvent::Terminate);
+    assert_eq!(vm.finish_final_probe(None), "KillJoinerScripts leave.transfer_aborted RunFinalProbe");
+}
+
+#[test]
 fn joiner_that_does_not_leave_is_killed() {
     for (members, second) in [(&[0, 1][..], 100), (&[0, 1, 2], 10)] {
         let mut vm = joiner_in_view(members);
@@ -201,6 +210,7 @@ fn unrequested_exit_ends_the_supervisor() {
         }
         assert_eq!(vm.exit_server(succeeded), format!("{expected} Exit(7)"));
         vm.assert_output(output);
+        vm.assert_output("journal_details: Some");
     });
 }
 

@@ -393,6 +393,7 @@ fn joiner_names_donors_when_some_are_unsuitable() {
             &[reachable(donor(1)), other],
         );
         assert_eq!(start_options(&effects).donors.join(","), donors, "{case}");
+        assert_eq!(effects.iter().any(|effect| matches!(effect, Effect::Log(_))), !donors.is_empty(), "{case}");
     });
 }
 

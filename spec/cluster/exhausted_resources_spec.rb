@@ -44,17 +44,26 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     wait('every member to purge binary logs', 20) { lab.members.all? { |i| binlog_mib(i).between?(5, 8) && log(i).include?('binlog.purged') } }
   end
 
-  it 'shows what fills the disks, and resumes writes after the advised command' do
-    rows(0, Array.new(4) { rewrite_row(500_000) }.join(';') + ";#{rewrite_row(10)}")
+  it 'shows what fills the disks, and resumes writes after the advised commands' do
+    2.times do
+      rows(0, "#{rewrite_row(500_000)}; #{rewrite_row(10)}")
+      lab.members.each { |i| rows(i, 'SET wsrep_sync_wait = 1; SELECT id FROM ledger.filler; FLUSH LOCAL BINARY LOGS') }
+    end
     fill_disks_with_binlogs([300, 300, 300])
     text = wait('a disk scan that includes the ballast', 20) { status_text.then { |it| it if it.match?(/other files \d+ MiB/) } }
     expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/binary logs \d+ MiB/)
     expect(text).not_to include('Flow control', 'Stop it if')
-    command = ctl(0, 'status').out[/^ *(\S.*PURGE BINARY LOGS.*)/, 1]
-    lab.members.each { |i| expect(lab.exec(i, 'sh', '-c', command, limit: 20)).to be_ok }
+    commands = ctl(0, 'status').out[/yet:\n(.*?PURGE BINARY LOGS.*?)$/m, 1]
+    lab.members.each do |i|
+      # The failed write may have left a few blocks, which would be enough for PURGE BINARY LOGS.
+      expect(lab.exec(i, 'sh', '-c', 'dd if=/dev/zero bs=1k oflag=sync >>/var/vcap/store/ballast').err).to include('No space left')
+      expect(lab.exec(i, 'sh', '-ec', commands, limit: 20)).to be_ok
+    end
     # MariaDB retries a write that found no space once a minute.
     expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('after the purge')", limit: 90)).to be_ok
     expect_nothing_lost
+    # The index no longer lists the deleted files.
+    lab.members.each { |i| expect(lab.exec(i, 'sh', '-c', 'cd /var/vcap/store/mariadb/data && xargs ls <mysql-bin.index')).to be_ok }
   ensure
     lab.members.each { |i| lab.exec(i, 'rm', '/var/vcap/store/ballast') }
   end

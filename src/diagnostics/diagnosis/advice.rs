@@ -524,7 +524,9 @@ impl ProhibitedAction {
             ProhibitedAction::BootstrapBeforeAllJobsRun => {
                 "Do not bootstrap before all jobs run: with all members reachable, no guess is needed"
             }
-            ProhibitedAction::DeleteDataFiles => "Do not delete files in the data directory, and do not bootstrap",
+            ProhibitedAction::DeleteDataFiles => {
+                "Do not delete files in the data directory except as shown, and do not bootstrap"
+            }
             ProhibitedAction::ManualBootstrapOrSigterm => {
                 "Bootstrap only with the errand or galera-ctl. Do not send SIGTERM: mariadbd ignores it while waiting, \
                  then obeys it in the middle of the recovery"

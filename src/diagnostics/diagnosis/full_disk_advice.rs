@@ -13,6 +13,11 @@ use super::advice::{AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAct
 const DELETE_QUARANTINED_COMMAND: &str =
     "runuser -u vcap -- rm -rf /var/vcap/store/mariadb/data.{quarantined,abandoned}-*";
 
+/// Makes room for `PURGE BINARY LOGS`, which writes a list of the files before it deletes them, and hangs if no block is
+/// free. Keeps the active log and the previous one, which crash recovery may still need.
+const DELETE_OLD_BINLOGS_COMMAND: &str =
+    "runuser -u vcap -- sh -c 'cd /var/vcap/store/mariadb/data && head -n -2 mysql-bin.index | xargs rm -f'";
+
 /// One way to get space on a full persistent disk. Variants list the members to which it applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DiskSpaceRemedy {
@@ -27,13 +32,14 @@ pub enum DiskSpaceRemedy {
 
 impl DiskSpaceRemedy {
     pub(super) fn shell_commands(&self) -> Vec<ShellCommand> {
-        let (members, command_line) = match self {
+        let (members, command_lines) = match self {
             DiskSpaceRemedy::PurgeBinlogs(members) => {
-                (members, format!("{SQL_CLIENT_COMMAND} -e 'PURGE BINARY LOGS BEFORE NOW()'"))
+                let purge = format!("{SQL_CLIENT_COMMAND} -e 'PURGE BINARY LOGS BEFORE NOW()'");
+                (members, vec![DELETE_OLD_BINLOGS_COMMAND.to_owned(), purge])
             }
-            DiskSpaceRemedy::DeleteQuarantinedData(members) => (members, DELETE_QUARANTINED_COMMAND.to_owned()),
-            DiskSpaceRemedy::RemoveBackups(members) => (members, format!("{BACKUP_COMMAND} list")),
-            DiskSpaceRemedy::DeleteOtherFiles(members) => (members, "du -sh /var/vcap/store/*".to_owned()),
+            DiskSpaceRemedy::DeleteQuarantinedData(members) => (members, vec![DELETE_QUARANTINED_COMMAND.to_owned()]),
+            DiskSpaceRemedy::RemoveBackups(members) => (members, vec![format!("{BACKUP_COMMAND} list")]),
+            DiskSpaceRemedy::DeleteOtherFiles(members) => (members, vec!["du -sh /var/vcap/store/*".to_owned()]),
             DiskSpaceRemedy::AwaitGcachePageRemoval(_)
             | DiskSpaceRemedy::EnlargeDisks
             | DiskSpaceRemedy::StopMember(_) => {
@@ -42,7 +48,9 @@ impl DiskSpaceRemedy {
         };
         members
             .iter()
-            .map(|name| ShellCommand { member: Some(name.clone()), command_line: command_line.clone() })
+            .flat_map(|name| {
+                command_lines.iter().map(|line| ShellCommand { member: Some(name.clone()), command_line: line.clone() })
+            })
             .collect()
     }
 }

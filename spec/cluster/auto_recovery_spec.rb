@@ -26,6 +26,14 @@ RSpec.describe 'automatic recovery', type: :cluster do
     expect_nothing_lost
   end
 
+  it 'recovers while that client waits, although it has left the other members fenced' do
+    write(0, 'before all are stopped by /stop_mysql')
+    lab.members.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
+    expect(http(0, '/start_mysql_join', method: 'POST', limit: 90)).to eq([200, 'join cluster successful'])
+    wait_healthy
+    expect_nothing_lost
+  end
+
   it_behaves_like 'an interrupted IST'
 
   describe 'by PC recovery, without a new epoch' do

@@ -618,7 +618,7 @@ paths:
   /stop_mysql:
     post:
       summary: Fence the member and stop mariadbd (Cloud Foundry compatibility)
-      description: Blocks until mariadbd has stopped. The fence expires 45 s after the client's last request.
+      description: Blocks until mariadbd has stopped. The fence expires 45 s after the client's last request. A join of another member does not extend it.
       responses: &blocking_responses
         "200": {description: The operation has finished, content: {text/plain: {schema: {type: string}}}}
         "401": *unauthorized

@@ -5,8 +5,8 @@
 //!
 //! The errand also does not know that stopping a member fences it, and may exit halfway. The fence therefore has a
 //! short lease that the client's requests renew. The errand calls one member at a time, so the agent that is serving a
-//! request renews the fences of all members. A failed request releases all fences. Work that has started runs to
-//! completion even if the client disconnects.
+//! stop or a bootstrap renews the fences of all members. A failed request releases all fences. Work that has started
+//! runs to completion even if the client disconnects.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -113,25 +113,36 @@ fn cf_fence() -> Fence {
     }
 }
 
-/// Runs `work` to completion, even if the client disconnects. While the client is waiting, renews the fences of all
-/// members that it stopped. Releases them all if `work` fails.
-async fn run_while_renewing_fences(
+/// Runs `work` to completion, even if the client disconnects. If it fails, releases the fences of all members that the
+/// client stopped.
+async fn run_to_completion(
     agent: &Arc<AgentState>,
     work: impl Future<Output = Result<String, String>> + Send + 'static,
 ) -> Response {
     let task_agent = Arc::clone(agent);
-    let mut work = tokio::spawn(async move {
+    let task = tokio::spawn(async move {
         let result = work.await;
         if result.is_err() {
             with_fenced_members(&task_agent, release_fences).await;
         }
         result
     });
+    match task.await {
+        Ok(Ok(text)) => text.into_response(),
+        Ok(Err(reason)) => error_response(reason),
+        Err(e) => error_response(e.to_string()),
+    }
+}
+
+/// Like [`run_to_completion`], but renews the fences of all members that the client stopped while it is waiting.
+async fn run_while_renewing_fences(
+    agent: &Arc<AgentState>,
+    work: impl Future<Output = Result<String, String>> + Send + 'static,
+) -> Response {
+    let mut work = std::pin::pin!(run_to_completion(agent, work));
     loop {
         match tokio::time::timeout(FENCE_RENEW_INTERVAL, &mut work).await {
-            Ok(Ok(Ok(text))) => return text.into_response(),
-            Ok(Ok(Err(reason))) => return error_response(reason),
-            Ok(Err(e)) => return error_response(e.to_string()),
+            Ok(response) => return response,
             Err(_) => with_fenced_members(agent, renew_fences).await,
         }
     }
@@ -190,7 +201,9 @@ fn release_fences(client: &AgentClient, fenced: &[&Member]) {
 pub(super) async fn handle_start_join(State(agent): State<Arc<AgentState>>) -> Response {
     let task_agent = Arc::clone(&agent);
     let work = async move { unfence_and_join(&task_agent, "join cluster successful").await };
-    run_while_renewing_fences(&agent, work).await
+    // Let the other members' fences expire. Without a primary component, they would block the recovery that this
+    // request is waiting for.
+    run_to_completion(&agent, work).await
 }
 
 pub(super) async fn handle_start_single_node(State(agent): State<Arc<AgentState>>) -> Response {

@@ -5,6 +5,9 @@ require 'open3'
 module Chaos
   # Injects faults into a member's persistent disk image: errors, hangs and rollbacks to a snapshot.
   class Disk
+    # A VM that is still booting has a host directory at this path. A fault must never fill or freeze the host's disk.
+    REQUIRE_IMAGE = '[ "$(stat -c %d /var/vcap/store)" -ne "$(stat -c %d /var/vcap)" ] || exit 1'
+
     def initialize(lab, name) = (@lab, @name = lab, name)
 
     # Triggers an ext4 error. The kernel remounts the file system read-only until it is checked.
@@ -27,7 +30,7 @@ module Chaos
     def freeze_for(seconds)
       thaw
       reader, @guard_input = IO.pipe
-      script = "trap 'fsfreeze -u /var/vcap/store' EXIT; fsfreeze -f /var/vcap/store && cat"
+      script = "#{REQUIRE_IMAGE}; trap 'fsfreeze -u /var/vcap/store' EXIT; fsfreeze -f /var/vcap/store && cat"
       @guard = Process.spawn('nsenter', '-t', vm.init_pid, '-m', 'timeout', '-s', 'INT', (seconds + 30).to_s, 'bash', '-c', script, in: reader, %i[out err] => File::NULL, pgroup: true)
       reader.close
     end
@@ -41,7 +44,7 @@ module Chaos
 
     # Takes a crash-consistent snapshot, like an IaaS volume snapshot.
     def take_snapshot
-      script = "fsfreeze -f /var/vcap/store; cp --sparse=always #{vm.disk} #{snapshot}; fsfreeze -u /var/vcap/store"
+      script = "#{REQUIRE_IMAGE}; fsfreeze -f /var/vcap/store; cp --sparse=always #{vm.disk} #{snapshot}; fsfreeze -u /var/vcap/store"
       Open3.capture2e('nsenter', '-t', vm.init_pid, '-m', 'bash', '-c', script)
     end
 

@@ -239,7 +239,7 @@ module Chaos
     # --- disks
 
     def during_disk_full(item)
-      on_targets(item) { |i| sh(i, 'fallocate -l $(df -B1 --output=avail /var/vcap/store | tail -1) /var/vcap/store/chaos-filler; cat /dev/zero >>/var/vcap/store/chaos-filler 2>/dev/null') }
+      on_targets(item) { |i| sh(i, "#{Disk::REQUIRE_IMAGE}; fallocate -l $(df -B1 --output=avail /var/vcap/store | tail -1) /var/vcap/store/chaos-filler; cat /dev/zero >>/var/vcap/store/chaos-filler 2>/dev/null") }
       yield
       on_targets(item) { |i| sh(i, 'rm -f /var/vcap/store/chaos-filler') }
     end

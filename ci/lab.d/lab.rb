@@ -19,8 +19,9 @@ class Lab
   # Network number of the client namespace. VMs are numbered from 0.
   CLIENT_HOST = 200
   SOCKET = '/var/vcap/sys/run/mariadb/mysqld.sock'
+  # By default, the client negotiates TLS even on a Unix socket, which takes six times the CPU time of the rest of a call.
   SOCKET_CLIENT = %W[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=#{SOCKET}
-                     --connect-timeout=5 --batch --skip-column-names].freeze
+                     --skip-ssl --connect-timeout=5 --batch --skip-column-names].freeze
 
   attr_reader :name, :dir
 

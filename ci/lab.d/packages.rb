@@ -105,6 +105,8 @@ class Lab
       links = { series.share => share, 'lib/plugin' => "#{usr}/lib/mysql/plugin",
                 'bin/mariadbd' => "#{usr}/sbin/mariadbd", 'sbin/mariadbd' => "#{usr}/sbin/mariadbd" }
       (MARIADB + Dir.glob('wsrep_sst_*', base: "#{usr}/bin")).each { |n| links["bin/#{n}"] = "#{usr}/bin/#{n}" }
+      # The SST scripts run awk for every option that they read, and gawk takes three times as long to start.
+      links['bin/awk'] = '/usr/bin/mawk'
       # Debian's scripts expect these files in a subdirectory of share/; a server built from source expects them in
       # share/.
       Dir.children(share).each { |n| links["share/#{n}"] = "#{share}/#{n}" }

@@ -65,7 +65,8 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
   it 'recovers when the disk of one member is read-only' do
     outage
     begin
-      expect(lab.exec(2, 'mount', '-o', 'remount,bind,ro', '/var/vcap/store')).to be_ok
+      # The mount is busy while the agent's disk probe has its test file open.
+      wait('the disk to be remounted read-only', 20) { lab.exec(2, 'mount', '-o', 'remount,bind,ro', '/var/vcap/store').ok? }
       start_all
       follow_advice(/unknown position: mysql\/2 \(.*Read-only file system/, until_healthy: %w[mysql/0 mysql/1])
     ensure

@@ -18,6 +18,7 @@ export LAB_TIMEOUT_FACTOR=${LAB_TIMEOUT_FACTOR:-3}
 max_parallel=${TEST_JOBS:-7}
 
 suites=()
+background_pids=()
 results=$(mktemp -d)
 export LAB_NAMES=$results/labs
 touch "$results/durations" "$results/warnings" "$LAB_NAMES"
@@ -48,8 +49,8 @@ set_up_and_build() {
   ci/setup "$@" &
   local setup=$!
   # Never interrupt dpkg.
-  # With the test targets, so that `cargo test` enables the same features and reuses this build.
-  cargo build --locked --workspace --all-targets || { wait "$setup"; return 1; }
+  # There are no examples, but the option enables the same features as `cargo test`, which can then reuse this build.
+  cargo build --locked --workspace --bins --examples || { wait "$setup"; return 1; }
   wait "$setup"
 }
 
@@ -60,13 +61,11 @@ files_tagged() {
   grep -rlE --include='*_spec.rb' "[ (]:($tags)\b|[ (]($tags): true" "$dir" | sort
 }
 
-# start_suite NAME COMMAND...: runs the command in the background as soon as a slot is free. Its output is printed when
-# it ends, so that suites do not interleave.
-start_suite() {
+# Runs a suite in a new process. Its output is printed when it ends, so that suites do not interleave.
+spawn_suite() {
   local name=$1
   shift
   suites+=("$name")
-  while [ "$(jobs -pr | wc -l)" -ge "$max_parallel" ]; do wait -n || true; done
   (
     started=$SECONDS
     # Not `if "$@"`, which would disable `set -e` inside a shell function.
@@ -75,7 +74,28 @@ start_suite() {
     echo $? >"$results/$name.status"
     cat "$results/$name.out"
     echo "$((SECONDS - started)) s $name" >>"$results/durations"
+    echo "== $name took $((SECONDS - started)) s, and ended after $((SECONDS / 60)) min"
   ) &
+}
+
+busy_slots() { jobs -pr | grep -cvxFf <(printf '%s\n' none "${background_pids[@]}") || true; }
+
+# start_suite NAME COMMAND...: starts the command as soon as a slot is free.
+start_suite() {
+  while [ "$(busy_slots)" -ge "$max_parallel" ]; do wait -n || true; done
+  spawn_suite "$@"
+}
+
+# start_background_suite NAME COMMAND...: starts the command at once, without taking a slot.
+start_background_suite() {
+  spawn_suite "$@"
+  background_pids+=("$!")
+}
+
+# Runs a program on the CPU time that the labs leave unused. With autogroup scheduling, a nice value only counts within
+# one session, and each daemon in a lab has its own. The program therefore gets a session with the lowest priority.
+at_idle_priority() {
+  setsid --wait sh -c '[ ! -e /proc/self/autogroup ] || echo 19 >/proc/self/autogroup; exec nice -n 19 "$@"' sh "$@"
 }
 
 # Runs a CPU-bound command at low priority, so that it does not cause timeouts in the labs.
@@ -94,6 +114,11 @@ start_specs() {
   local name=${1#spec/} priority=(low_priority)
   name=${name%_spec.rb}
   name=${name//\//-}
+  # A second run of the same path waits for the first, because both use the same lab names.
+  if [[ " ${suites[*]} " == *" $name "* ]]; then
+    while [ ! -e "$results/$name.status" ] && [ -n "$(jobs -pr)" ]; do sleep 1; done
+    name+=-2
+  fi
   [[ $1 != spec/cluster/* ]] || priority=()
   start_suite "$name" "${priority[@]}" run_rspec "$name" "$@"
 }

@@ -39,7 +39,7 @@ pub struct BackupContext {
     pub(crate) config: BackupConfig,
     pub(crate) member: MemberConfig,
     pub(crate) repository: BackupRepository,
-    /// Present in the daemon and in `verify`. If present, all MariaDB tools run in it.
+    /// The sandbox in which all MariaDB tools run. Set only in the daemon and in `verify`.
     pub(crate) sandbox: Option<Sandbox>,
 }
 

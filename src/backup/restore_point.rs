@@ -15,7 +15,7 @@ use tooling::progress_meter::{ProgressMeter, WorkUnit};
 use crate::archived_transaction::{ArchivedTransaction, read_transactions};
 use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::recovery_target::{
-    ArchiveEnd, IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable,
+    ArchiveEnd, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable, TransactionsAroundId,
     backups_beyond, earliest_recovery_time, segment_spans, window_beyond_binlogs, window_that_reaches_further,
 };
 use crate::rules::restored_gtids::RestoredGtids;
@@ -195,7 +195,7 @@ fn segments_agree(repository: &BackupRepository, archived: &[BinlogSegment], id:
     }
     let mut fingerprints = Vec::new();
     for segment in overlapping {
-        let mut fingerprint = IdFingerprint::new(id);
+        let mut fingerprint = TransactionsAroundId::new(id);
         let read = read_segment_transactions(repository, segment, |transaction| {
             fingerprint.push_transaction(&transaction);
             Ok(())

@@ -7,7 +7,7 @@ use protocol::coordinator::{BootstrapAttempt, CommandResult, Coordinator, Coordi
 use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof};
 use protocol::rules::startup::NonPrimaryDecision;
 use protocol::state::MemberState;
-use protocol::supervisor::running::startup_watchdog::StartupAbortReason;
+use protocol::supervisor::running::startup_watchdog::RestartReason;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::supervisor::transitions::stop::StopReason;
 use protocol::types::observation::StartMode;
@@ -498,7 +498,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             world.execute_effects(i, effects);
         }
         // The model has no clock, so a start can be aborted at any time. The reason does not matter.
-        ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(StartupAbortReason::NoPrimaryToJoin)),
+        ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(RestartReason::NoPrimaryToJoin)),
         ModelAction::RecordOrigin(i) => world.record_epoch_history_after_sync(i),
         ModelAction::ApplyBacklog => {
             let lagging: Vec<usize> = world.member_range().filter(|i| has_apply_backlog(&world.nodes[*i])).collect();

@@ -23,7 +23,7 @@ use crate::types::fence::Fence;
 use crate::types::forecast_measurements::ForecastMeasurements;
 use crate::types::journal_stats::JournalStats;
 use crate::types::maintenance::{
-    LocalMaintenanceRecords, MaintenanceRecord, MaintenanceScope, MaintenanceSetting, OverrideAndCooldownStatus,
+    LocalMaintenanceRecords, MaintenanceModeState, MaintenanceRecord, MaintenanceScope, OverrideAndCooldownStatus,
     UnfinishedOperation,
 };
 use crate::types::observation::{
@@ -285,14 +285,14 @@ pub fn view_membership(index: u32, seq: u32, members: &[u32]) -> ViewMembership 
 
 pub fn maintenance_on_record(scope: MaintenanceScope, revision: u64) -> MaintenanceRecord {
     let switch =
-        MaintenanceSetting::On { owner: "alice".into(), reason: "a new switch".into(), since: 1000, until: 8200 };
+        MaintenanceModeState::On { owner: "alice".into(), reason: "a new switch".into(), since: 1000, until: 8200 };
     MaintenanceRecord { revision, setting: switch, scope, unfinished: Vec::new() }
 }
 
 pub fn maintenance_off_record(scope: MaintenanceScope, revision: u64) -> MaintenanceRecord {
     MaintenanceRecord {
         revision,
-        setting: MaintenanceSetting::Off { ended_by: "alice".into(), ended_at: 2000 },
+        setting: MaintenanceModeState::Off { ended_by: "alice".into(), ended_at: 2000 },
         scope,
         unfinished: Vec::new(),
     }

@@ -1,7 +1,7 @@
 //! The subcommands of `galera-ctl`. Several BOSH errands are thin wrappers around them.
 //!
 //! - Inspect the cluster: [`status`] (also `diagnose`), [`forecast`], [`check_data`], [`upgrade_check`].
-//! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`events`].
+//! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`journal_events`].
 //! - Investigate an incident: [`report`], [`timeline`].
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
 //!   `member`), [`rolling`] (`restart`, `repair`, `schema`).
@@ -13,9 +13,9 @@ pub mod backup;
 pub mod bootstrap;
 pub mod check_data;
 pub mod check_data_errand;
-pub mod events;
 pub mod forecast;
 pub mod galera_ctl_yml;
+pub mod journal_events;
 pub mod local_status;
 pub mod maintenance;
 pub mod rejoin;

@@ -293,7 +293,7 @@ pub fn segment_spans(segment: &BinlogSegment, id: TransactionId) -> bool {
 /// Segments from different members can overlap. Members do not always log the same number of transactions without a
 /// seqno between two commits, which shifts IDs such as `1234.2`. After a forced bootstrap, even commits can differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct IdFingerprint {
+pub struct TransactionsAroundId {
     id: TransactionId,
     /// First word of each statement between the commit `id.seqno` and `next_commit`. The rest of the text can differ
     /// between members.
@@ -302,9 +302,9 @@ pub struct IdFingerprint {
     next_commit: Option<BinlogCommitId>,
 }
 
-impl IdFingerprint {
-    pub fn new(id: TransactionId) -> IdFingerprint {
-        IdFingerprint { id, keywords: Vec::new(), next_commit: None }
+impl TransactionsAroundId {
+    pub fn new(id: TransactionId) -> TransactionsAroundId {
+        TransactionsAroundId { id, keywords: Vec::new(), next_commit: None }
     }
 
     /// Adds the segment's next transaction.

@@ -151,7 +151,8 @@ impl TableLayout {
         format!("SELECT {buffering}{} FROM {} USE INDEX ()", hash_expression(self.columns.iter()), self.name.to_sql())
     }
 
-    /// Returns the statement for `query`. Fails if the table has no usable key, or if a key value is malformed.
+    /// Builds the SQL for a query on one chunk of the table, such as its boundary or checksum. Fails if the table has
+    /// no usable key, or if a key value is malformed.
     pub fn chunk_statement(&self, query: &ChunkQuery) -> Result<String> {
         let Some(index) = &self.index else { anyhow::bail!("table {} has no usable key", self.name) };
         let from = format!("FROM {} FORCE INDEX ({})", self.name.to_sql(), quote_identifier(&index.name));

@@ -27,7 +27,7 @@ pub struct Progress {
 #[derive(Debug, Clone, Serialize)]
 pub struct CheckReport {
     pub summary: DataCheckSummary,
-    /// The members that took part until the end.
+    /// The members that stayed in the data check until it finished.
     pub members: Vec<String>,
     pub absent_members: Vec<MemberFailure>,
     /// Members that were compared, but did not store the result.

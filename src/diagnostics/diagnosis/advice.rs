@@ -23,7 +23,7 @@ use super::MemberDiagnosis;
 use super::applier_deadlock::DeadlockStep;
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
-use super::difference_rules::{RepairDirection, account_repair};
+use super::data_difference_rules::{RepairDirection, account_repair};
 use super::full_disk_advice::{DiskSpaceRemedy, remedies_for};
 use super::member_finding::MemberFinding;
 

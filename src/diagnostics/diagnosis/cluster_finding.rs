@@ -7,7 +7,7 @@ use protocol::rules::bootstrap::HistoryDivergence;
 use protocol::types::fence::CF_COMPAT_OWNER;
 
 use super::codes::ClusterCode;
-use super::difference_rules::MemberDifferences;
+use super::data_difference_rules::MemberDifferences;
 
 /// Diagnosed state of the cluster, with the details needed for its message.
 ///

@@ -16,7 +16,7 @@ use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use super::evidence::{ClusterEvidence, MemberConfigMismatch};
 use super::full_disk_advice::full_disk_advice;
 use super::member_finding::MemberFinding;
-use super::{MemberDiagnosis, difference_rules, no_primary_rules};
+use super::{MemberDiagnosis, data_difference_rules, no_primary_rules};
 
 /// Result of a cluster diagnosis rule that matched.
 pub(super) struct ClusterRuleMatch {
@@ -48,7 +48,7 @@ const RULES: [ClusterRule; 25] = [
     check_split_brain,
     check_nil_state_uuid,
     super::applier_deadlock::check_applier_deadlock,
-    difference_rules::check_members_differ,
+    data_difference_rules::check_members_differ,
     check_healthy,
     check_bootstrap_in_progress,
     check_recovery_in_progress,
@@ -345,7 +345,7 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -
     let prohibition = match code {
         ClusterCode::Degraded if has_code(MemberCode::WritesStalled) => ProhibitedAction::KillDdlSession,
         ClusterCode::Degraded if has_code(MemberCode::SstReceiving) => ProhibitedAction::InterruptSst,
-        _ if difference_rules::account_repair(snapshot).is_some() => ProhibitedAction::ReplaceAccountSource,
+        _ if data_difference_rules::account_repair(snapshot).is_some() => ProhibitedAction::ReplaceAccountSource,
         _ => ProhibitedAction::DefaultForCode(code),
     };
     let defaults = OperatorAdvice { prohibition, ..advice::default_advice(code) };

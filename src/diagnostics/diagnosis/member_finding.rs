@@ -257,7 +257,7 @@ impl MemberFinding {
             MemberFinding::JoinRefused(refusal) => match refusal {
                 JoinRefused::AheadOfCluster { .. } => MemberCode::AheadOfCluster,
                 JoinRefused::StateUuidMismatch { .. } => MemberCode::StateUuidMismatch,
-                JoinRefused::OwnPositionUnknown(_) => MemberCode::UnknownPosition,
+                JoinRefused::UnknownPosition(_) => MemberCode::UnknownPosition,
                 JoinRefused::NotAppliedYet { .. } => MemberCode::Joining,
                 JoinRefused::ClusterStateUuidUnknown
                 | JoinRefused::BootstrapUnrecorded(_)

@@ -350,11 +350,11 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
         .and_then(|primary| check_join(&observation.position_status, &observation.member_state, primary).err());
     // An unknown position says nothing about the data until position recovery has run.
     let is_pending = |refused: &JoinRefused| {
-        matches!(refused, JoinRefused::OwnPositionUnknown(_)) && is_position_recovery_pending(observation)
+        matches!(refused, JoinRefused::UnknownPosition(_)) && is_position_recovery_pending(observation)
     };
     if let Some(refused) = refusal.filter(|refused| !is_pending(refused)) {
         return match (&refused, latest_error_log_line(observation, LogMarkerKind::ReversingHistory)) {
-            (JoinRefused::OwnPositionUnknown(_), Some(line)) => MemberFinding::AheadOfCluster(line.to_owned()),
+            (JoinRefused::UnknownPosition(_), Some(line)) => MemberFinding::AheadOfCluster(line.to_owned()),
             _ => MemberFinding::JoinRefused(refused),
         };
     }

@@ -12,7 +12,8 @@
 //! | `cluster_snapshot` | Facts derived from all observations |
 //! | `member_rules`, `cluster_rules`, `no_primary_rules` | Rules that choose the findings |
 //! | `warning_rules`, `risk_rules`, `backup_rules` | Rules that raise warnings |
-//! | `difference_rules` | Finding, warning and repair advice for members that differ |
+//! | `data_difference_rules` | Finding, warning and repair advice for members that differ |
+//! | [`applier_deadlock`], `full_disk_advice` | Advice for writes that deadlocked appliers or full disks have stalled |
 //! | `health_class` | Severity and exit code |
 //! | [`advice`], `maintenance` | Operator advice, and how maintenance mode changes it |
 //! | `condition_age`, `second_poll` | Age of a state, and confirmation by a second poll |
@@ -26,7 +27,7 @@ mod cluster_rules;
 mod cluster_snapshot;
 mod codes;
 mod condition_age;
-mod difference_rules;
+mod data_difference_rules;
 mod evidence;
 mod full_disk_advice;
 mod health_class;
@@ -53,7 +54,7 @@ pub use self::advice::OperatorAdvice;
 pub use self::cluster_finding::{ClusterFinding, ClusterShutdownKind, NoAgentReachableCause, WriteStallCause};
 use self::cluster_snapshot::ClusterSnapshot;
 pub use self::codes::{ClusterCode, DiagnosisConfidence, MemberCode, WarningCode};
-pub use self::difference_rules::{MemberDifferences, RepairDirection, RepairReason};
+pub use self::data_difference_rules::{MemberDifferences, RepairDirection, RepairReason};
 pub use self::evidence::{BrokenPeerLink, ClusterEvidence, MemberConfigMismatch, MemberEvidence};
 pub use self::health_class::HealthClass;
 pub use self::member_finding::{DiskFault, EvictedMemberNextStep, MemberFinding, SupervisorPresence};

@@ -13,7 +13,7 @@ use protocol::types::process_and_crashes::CrashStats;
 use protocol::types::schema_fingerprint::TableCountWithExamples;
 
 use super::codes::WarningCode;
-use super::difference_rules::MemberDifferences;
+use super::data_difference_rules::MemberDifferences;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};
 use crate::backup_summary::format_age;
 

@@ -19,11 +19,11 @@ use super::cluster_snapshot::{
 };
 use super::codes::{ClusterCode, MemberCode};
 use super::warning::{AbsentArbitrator, ClusterWarning};
-use super::{backup_rules, difference_rules, maintenance, risk_rules};
+use super::{backup_rules, data_difference_rules, maintenance, risk_rules};
 
 pub(super) fn collect_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<ClusterWarning> {
     [
-        difference_rules::difference_warnings(snapshot, diagnosis),
+        data_difference_rules::difference_warnings(snapshot, diagnosis),
         topology_warnings(snapshot),
         vm_warnings(snapshot),
         server_warnings(snapshot),

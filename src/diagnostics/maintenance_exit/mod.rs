@@ -13,7 +13,7 @@ use protocol::rules::startup::{
 };
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
-use protocol::types::maintenance::{MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting};
+use protocol::types::maintenance::{MaintenanceModeState, MaintenanceRecord, MaintenanceRecords, MaintenanceScope};
 use protocol::types::observation::{Observation, PeerStatus};
 
 use crate::diagnosis::{
@@ -89,7 +89,7 @@ pub fn predict_deferred_actions(
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
     let off_record = MaintenanceRecord {
         revision: maintenance.records().next_revision(scope),
-        setting: MaintenanceSetting::Off { ended_by: String::new(), ended_at: 0 },
+        setting: MaintenanceModeState::Off { ended_by: String::new(), ended_at: 0 },
         scope: scope.clone(),
         unfinished: Vec::new(),
     };
@@ -186,7 +186,7 @@ pub fn end_expired_maintenance_and_prune_operations(
             .is_ok()
         {
             updated.setting =
-                MaintenanceSetting::Off { ended_by: "expiry (healthy, no action pending)".to_owned(), ended_at: now };
+                MaintenanceModeState::Off { ended_by: "expiry (healthy, no action pending)".to_owned(), ended_at: now };
         }
         if updated == *record {
             return records;

@@ -153,7 +153,7 @@ impl From<&RecoveryWindow> for RecoveryWindowOverview {
     }
 }
 
-/// Whether the database serves clients.
+/// The overall health of the cluster, as the first line of the overview shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Verdict {

@@ -80,7 +80,7 @@ impl SupervisorExecutor {
             Command::FsyncErrorLog => mariadbd::sync_error_log(&self.config).unwrap_or_else(log_save_failure),
             Command::MeasureDonation => {
                 let (datadir, server) = (self.datadir.clone(), self.server()?.clone());
-                let report = move |bytes| server.report(ServerEvent::DonationMeasured { bytes });
+                let report = move |bytes| server.send_event(ServerEvent::DonationMeasured { bytes });
                 spawn_thread(move || datadir.estimate_sst_size_bytes().map(report))?;
             }
             Command::KillDonorScripts => _ = processes::kill_donor_scripts(self.server()?.pid()),

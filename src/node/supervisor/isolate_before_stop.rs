@@ -39,7 +39,7 @@ pub(super) fn run_final_probe(server: &ServerHandle, previous_wsrep: Option<&Wsr
     let only_copy = last_shift_has_complete_state(&log).unwrap_or(had_state)
         && is_only_member_with_state(&log, arbitrator_count(previous_wsrep)) == Some(true);
     if only_copy {
-        server.report(ServerEvent::FinalProbeProgressed(FinalProbeStep::IsolationExpected));
+        server.send_event(ServerEvent::FinalProbeProgressed(FinalProbeStep::IsolationExpected));
     }
     let (probe, wsrep) = server.probe_sql();
     let has_state = |w: &WsrepStatus| w.is_primary() && w.cluster_size > 1 && w.local_state.has_complete_state();
@@ -114,7 +114,7 @@ fn try_isolate(server: &ServerHandle, arbitrators: u32) -> mysql::Result<bool> {
 
 fn should_isolate(server: &ServerHandle, only_copy: Option<bool>) -> bool {
     should_isolate_before_stop(only_copy, || {
-        server.report(ServerEvent::FinalProbeProgressed(FinalProbeStep::PollingPeers));
+        server.send_event(ServerEvent::FinalProbeProgressed(FinalProbeStep::PollingPeers));
         AgentClient::poll_peers(&server.config, false)
     })
 }

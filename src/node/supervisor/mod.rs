@@ -37,7 +37,7 @@ use host::state_store::StateStore;
 use host::{control_socket, log, signals};
 use protocol::exit_codes::ProgramExit;
 use protocol::supervisor::event::SupervisorEvent;
-use protocol::supervisor::running::startup_watchdog::StartupTimeouts;
+use protocol::supervisor::running::startup_watchdog::WatchdogTimeouts;
 use protocol::supervisor::{InitialSupervisorState, Supervisor, SupervisorSettings};
 use protocol::types::cluster_topology::Member;
 use protocol::types::control::ControlReply;
@@ -130,7 +130,7 @@ impl SupervisorExecutor {
             boot_id: clock::boot_uuid(),
             data_dir: config.mariadb.data_dir.clone(),
             error_log: config.mariadb.error_log.clone(),
-            startup_timeouts: StartupTimeouts { pc_recovery: timeouts.pc_recovery, stall: timeouts.join_stall },
+            startup_timeouts: WatchdogTimeouts { pc_recovery: timeouts.pc_recovery, stall: timeouts.join_stall },
             stop_timeout: timeouts.stop,
             agent_timeout: timeouts.agent,
         };

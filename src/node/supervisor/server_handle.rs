@@ -73,14 +73,14 @@ impl ServerHandle {
     }
 
     /// Queues an event about this server.
-    pub(super) fn report(&self, event: ServerEvent) {
+    pub(super) fn send_event(&self, event: ServerEvent) {
         self.events.send(self.to_event(event));
     }
 
     /// Runs a blocking task on a background thread, and reports the event that it returns.
     pub(super) fn spawn_task(&self, task: impl FnOnce(&ServerHandle) -> ServerEvent + Send + 'static) -> Result<()> {
         let server = self.clone();
-        spawn_thread(move || server.report(task(&server)))
+        spawn_thread(move || server.send_event(task(&server)))
     }
 
     pub(super) fn read_error_log(&self) -> String {

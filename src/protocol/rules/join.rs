@@ -161,7 +161,7 @@ pub enum JoinRefused {
     /// The listed members of the primary component have conflicting epoch histories.
     ForkedHistory(Vec<String>),
     /// The joiner's position is unknown, so the data that a join would discard cannot be determined. Holds the reason.
-    OwnPositionUnknown(String),
+    UnknownPosition(String),
 }
 
 impl JoinRefused {
@@ -177,7 +177,7 @@ impl JoinRefused {
             JoinRefused::AheadOfCluster { .. }
             | JoinRefused::StateUuidMismatch { .. }
             | JoinRefused::ClusterStateUuidUnknown
-            | JoinRefused::OwnPositionUnknown(_) => false,
+            | JoinRefused::UnknownPosition(_) => false,
         }
     }
 }
@@ -187,7 +187,7 @@ impl fmt::Display for JoinRefused {
         f.write_str(match self {
             JoinRefused::AheadOfCluster { .. } => "AheadOfCluster: ",
             JoinRefused::StateUuidMismatch { .. } => "StateUuidMismatch: ",
-            JoinRefused::OwnPositionUnknown(_) => "UnknownPosition: ",
+            JoinRefused::UnknownPosition(_) => "UnknownPosition: ",
             JoinRefused::ClusterStateUuidUnknown
             | JoinRefused::NotAppliedYet { .. }
             | JoinRefused::BootstrapUnrecorded(_)
@@ -197,10 +197,13 @@ impl fmt::Display for JoinRefused {
         match self {
             JoinRefused::AheadOfCluster { .. }
             | JoinRefused::StateUuidMismatch { .. }
-            | JoinRefused::OwnPositionUnknown(_) => {
+            | JoinRefused::UnknownPosition(_) => {
                 write!(f, ". To list the options without changing anything, run `{REJOIN_COMMAND}`")
             }
-            _ => Ok(()),
+            JoinRefused::ClusterStateUuidUnknown
+            | JoinRefused::NotAppliedYet { .. }
+            | JoinRefused::BootstrapUnrecorded(_)
+            | JoinRefused::ForkedHistory(_) => Ok(()),
         }
     }
 }
@@ -236,7 +239,7 @@ impl fmt::Display for AbandonDataLoss {
             AbandonDataLoss::UniqueData(JoinRefused::StateUuidMismatch { position, .. }) => {
                 write!(f, "an entire database with a different state UUID, {position}")
             }
-            AbandonDataLoss::UniqueData(JoinRefused::OwnPositionUnknown(reason)) => {
+            AbandonDataLoss::UniqueData(JoinRefused::UnknownPosition(reason)) => {
                 write!(f, "an unknown amount of data ({reason})")
             }
             AbandonDataLoss::UniqueData(refusal) => refusal.fmt(f),
@@ -301,7 +304,7 @@ pub fn check_abandon_data(
         Err(refusal) => match refusal {
             JoinRefused::AheadOfCluster { .. }
             | JoinRefused::StateUuidMismatch { .. }
-            | JoinRefused::OwnPositionUnknown(_) => Ok(AbandonDataLoss::UniqueData(refusal)),
+            | JoinRefused::UnknownPosition(_) => Ok(AbandonDataLoss::UniqueData(refusal)),
             JoinRefused::ClusterStateUuidUnknown
             | JoinRefused::NotAppliedYet { .. }
             | JoinRefused::BootstrapUnrecorded(_)
@@ -327,7 +330,7 @@ pub fn check_join(
         return Err(JoinRefused::ForkedHistory(primary.forked_members.clone()));
     }
     if let Some(error) = member_state.read_error() {
-        return Err(JoinRefused::OwnPositionUnknown(UnknownPositionDetail::MemberStateUnreadable(error).to_string()));
+        return Err(JoinRefused::UnknownPosition(UnknownPositionDetail::MemberStateUnreadable(error).to_string()));
     }
     let (position, is_exact) = match status {
         PositionStatus::Empty | PositionStatus::Unknown { reason: UnknownPositionReason::DatadirEmptied, .. } => {
@@ -338,12 +341,12 @@ pub fn check_join(
         }
         // Only an operator may discard data that Galera found inconsistent.
         PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, detail, .. } => {
-            return Err(JoinRefused::OwnPositionUnknown(detail.clone()));
+            return Err(JoinRefused::UnknownPosition(detail.clone()));
         }
         // An upper bound is enough to check that the cluster has everything the member might have.
         PositionStatus::Unknown { upper_bound: Some(position), .. } => (*position, false),
         PositionStatus::Unknown { detail, .. } => {
-            return Err(JoinRefused::OwnPositionUnknown(detail.clone()));
+            return Err(JoinRefused::UnknownPosition(detail.clone()));
         }
         // After an unrecorded manual bootstrap the member's epoch is uncertain, so treat the position as a bound.
         PositionStatus::Known { position, .. } => (*position, member_state.origin.unrecorded_bootstrap_view.is_none()),
@@ -434,7 +437,7 @@ pub fn join_refusal_message(refusal: &JoinRefused) -> String {
              agree. A manually started member adopts the others' history once its galera-start runs",
             format_names(members)
         ),
-        JoinRefused::OwnPositionUnknown(reason) => {
+        JoinRefused::UnknownPosition(reason) => {
             format!("{reason}; a join could discard commits. The data is kept until an operator decides")
         }
     }
@@ -515,7 +518,7 @@ mod tests {
             Err(JoinRefused::ForkedHistory(_)) => "forked history",
             Err(JoinRefused::ClusterStateUuidUnknown) => "cluster unknown",
             Err(JoinRefused::BootstrapUnrecorded(_)) => "unrecorded",
-            Err(JoinRefused::OwnPositionUnknown(_)) => "own position unknown",
+            Err(JoinRefused::UnknownPosition(_)) => "own position unknown",
         }
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::running::startup_watchdog::StartupAbortReason;
+use super::running::startup_watchdog::RestartReason;
 use crate::rules::startup::StartDecision;
 
 /// Delay before retrying after a local failure, such as a failed disk write or process start.
@@ -15,7 +15,7 @@ pub(super) struct RestartBackoff {
     /// Number of consecutive starts that did not reach Synced.
     failed_starts: u32,
     /// The reason why the last start was aborted; `None` if `mariadbd` crashed.
-    abort_reason: Option<StartupAbortReason>,
+    abort_reason: Option<RestartReason>,
     started_at: Instant,
 }
 
@@ -26,7 +26,7 @@ impl RestartBackoff {
         RestartBackoff { failed_starts: crashes, abort_reason: None, started_at: now }
     }
 
-    pub(super) fn on_start_aborted(&mut self, reason: StartupAbortReason, now: Instant) {
+    pub(super) fn on_start_aborted(&mut self, reason: RestartReason, now: Instant) {
         let earlier_aborts = if self.abort_reason.is_some() { self.failed_starts } else { 0 };
         let failed_starts = earlier_aborts.saturating_add(1);
         *self = RestartBackoff { failed_starts, abort_reason: Some(reason), started_at: now };

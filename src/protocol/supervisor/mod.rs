@@ -17,6 +17,7 @@
 //!     +------------------------- Stopping -----------------+
 //! ```
 //!
+//! The diagram omits the retries from `Waiting`, which `docs/development/protocol.md` lists.
 //! If `mariadbd` exits unexpectedly, the supervisor exits with the same status, and leaves the restart to monit.
 //!
 //! | Module | Handles |
@@ -64,7 +65,7 @@ use self::backoff::RestartBackoff;
 use self::command::{AfterInspection, SupervisorCommand};
 use self::event::{LocalSnapshot, PollSnapshot, ServerEvent, StoredMemberState, SupervisorEvent};
 use self::running::RunningServer;
-use self::running::startup_watchdog::StartupTimeouts;
+use self::running::startup_watchdog::WatchdogTimeouts;
 use self::sst_fsync::SstFsyncTracker;
 use self::stopped::{RecoveredData, StartWait};
 use self::stopping::StoppingServer;
@@ -94,7 +95,7 @@ pub struct SupervisorSettings {
     pub boot_id: Option<Uuid>,
     pub data_dir: PathBuf,
     pub error_log: PathBuf,
-    pub startup_timeouts: StartupTimeouts,
+    pub startup_timeouts: WatchdogTimeouts,
     /// Default time between SIGTERM and SIGKILL.
     pub stop_timeout: Duration,
     /// Timeout for one request to a peer's agent.

@@ -312,7 +312,7 @@ impl Supervisor {
 
     /// Shows a start decision in the status, the log and the journal.
     fn publish_decision(&mut self, decision: &StartDecision, poll: &PollSnapshot) {
-        let full_disk = matches!(decision, StartDecision::RefuseJoin(JoinRefused::OwnPositionUnknown(_)))
+        let full_disk = matches!(decision, StartDecision::RefuseJoin(JoinRefused::UnknownPosition(_)))
             .then(|| explain_full_disk(&poll.own.position_status, &poll.disk_space))
             .flatten();
         let wait_reason = match decision {

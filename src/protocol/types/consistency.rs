@@ -35,9 +35,9 @@ pub struct Difference {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DifferenceKind {
-    /// The definition of a database, table, view, trigger, routine, event or account.
+    /// The definition of a database, table, view, trigger, routine, event or account differs between members.
     Definition,
-    /// The rows of a table.
+    /// A table's rows differ between members.
     Rows,
 }
 

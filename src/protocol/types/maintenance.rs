@@ -60,7 +60,7 @@ impl From<MaintenanceScope> for String {
 /// revision concurrently, the greater value wins on every member, so `On` beats `Off`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
-pub enum MaintenanceSetting {
+pub enum MaintenanceModeState {
     Off {
         ended_by: String,
         /// Unix time in seconds.
@@ -100,7 +100,7 @@ pub struct MaintenanceRecord {
     /// Incremented with every change to this scope's setting.
     pub revision: u64,
     #[serde(flatten)]
-    pub setting: MaintenanceSetting,
+    pub setting: MaintenanceModeState,
     pub scope: MaintenanceScope,
     /// Operations that were in progress when maintenance mode was forced on and are still unfinished.
     #[serde(default)]
@@ -109,20 +109,20 @@ pub struct MaintenanceRecord {
 
 impl MaintenanceRecord {
     pub fn is_on(&self) -> bool {
-        matches!(self.setting, MaintenanceSetting::On { .. })
+        matches!(self.setting, MaintenanceModeState::On { .. })
     }
 
     /// Returns the operator who turned maintenance mode on or off.
     pub fn owner(&self) -> &str {
         match &self.setting {
-            MaintenanceSetting::On { owner, .. } => owner,
-            MaintenanceSetting::Off { ended_by, .. } => ended_by,
+            MaintenanceModeState::On { owner, .. } => owner,
+            MaintenanceModeState::Off { ended_by, .. } => ended_by,
         }
     }
 
     /// Returns whether maintenance mode is on and its planned end has passed. `now` is Unix time in seconds.
     pub fn is_expired(&self, now: u64) -> bool {
-        matches!(self.setting, MaintenanceSetting::On { until, .. } if until <= now)
+        matches!(self.setting, MaintenanceModeState::On { until, .. } if until <= now)
     }
 
     /// Validates a record received over the API, and returns the first problem found. `now` is Unix time in seconds.
@@ -145,8 +145,8 @@ impl MaintenanceRecord {
             .iter()
             .find_map(|u| text("unfinished", &u.member, 200).or(text("unfinished", &u.description, 4000)));
         unfinished_error.or_else(|| match &self.setting {
-            MaintenanceSetting::Off { ended_by, .. } => text("ended_by", ended_by, 200),
-            MaintenanceSetting::On { owner, reason, since, until } => {
+            MaintenanceModeState::Off { ended_by, .. } => text("ended_by", ended_by, 200),
+            MaintenanceModeState::On { owner, reason, since, until } => {
                 text("owner", owner, 200).or_else(|| text("reason", reason, 1000)).or_else(|| {
                     let duration_secs = until.saturating_sub(*since.max(&now));
                     (until <= since || duration_secs > MAX_MAINTENANCE_SECS).then(|| {
@@ -165,13 +165,13 @@ impl fmt::Display for MaintenanceRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scope = &self.scope;
         match &self.setting {
-            MaintenanceSetting::On { owner, reason, since, until } => write!(
+            MaintenanceModeState::On { owner, reason, since, until } => write!(
                 f,
                 "maintenance of {scope} is on, by {owner}: {reason} (since {}, until {})",
                 format_unix_secs(*since),
                 format_unix_secs(*until)
             ),
-            MaintenanceSetting::Off { ended_by, ended_at } => {
+            MaintenanceModeState::Off { ended_by, ended_at } => {
                 write!(f, "maintenance of {scope} is off, by {ended_by} (since {})", format_unix_secs(*ended_at))
             }
         }
@@ -279,8 +279,8 @@ mod tests {
             let record =
                 if on { maintenance_on_record(scope, revision) } else { maintenance_off_record(scope, revision) };
             match record.setting {
-                MaintenanceSetting::Off { ended_by, .. } => {
-                    MaintenanceRecord { setting: MaintenanceSetting::Off { ended_by, ended_at }, ..record }
+                MaintenanceModeState::Off { ended_by, .. } => {
+                    MaintenanceRecord { setting: MaintenanceModeState::Off { ended_by, ended_at }, ..record }
                 }
                 on => MaintenanceRecord { setting: on, ..record },
             }
@@ -323,14 +323,14 @@ mod tests {
     #[test]
     fn record_needs_owner_reason_and_end_time() {
         let error_after = |change: fn(&mut String, &mut String, &mut u64)| {
-            let MaintenanceSetting::On { mut owner, mut reason, since, mut until } =
+            let MaintenanceModeState::On { mut owner, mut reason, since, mut until } =
                 maintenance_on_record(MaintenanceScope::Cluster, 1).setting
             else {
                 return None;
             };
             change(&mut owner, &mut reason, &mut until);
             MaintenanceRecord {
-                setting: MaintenanceSetting::On { owner, reason, since, until },
+                setting: MaintenanceModeState::On { owner, reason, since, until },
                 ..maintenance_on_record(MaintenanceScope::Cluster, 1)
             }
             .validation_error(since)
@@ -360,7 +360,7 @@ mod tests {
         }
         assert!(
             MaintenanceRecord {
-                setting: MaintenanceSetting::Off { ended_by: "a".into(), ended_at: u64::MAX },
+                setting: MaintenanceModeState::Off { ended_by: "a".into(), ended_at: u64::MAX },
                 ..maintenance_on_record(MaintenanceScope::Cluster, 1)
             }
             .to_string()

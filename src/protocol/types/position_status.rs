@@ -36,8 +36,8 @@ pub enum PositionSource {
     CleanShutdown,
     /// The output of `mariadbd --wsrep-recover`, while the server is down.
     WsrepRecover,
-    /// The `--wsrep_start_position` argument of a `mariadbd` that does not accept SQL yet and has applied nothing since
-    /// it started.
+    /// The position was read from the `--wsrep_start_position` argument of a `mariadbd` that does not accept SQL yet
+    /// and has applied nothing since it started.
     StartArgument,
 }
 

@@ -15,7 +15,7 @@ use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURE
 use protocol::types::observation::Observation;
 use serde_json::json;
 
-use super::memory;
+use super::oom_and_swap;
 
 const MIN_READ_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval between journal reads is the last read's duration times this factor, which limits the load.
@@ -37,7 +37,7 @@ impl JournalMonitor {
     /// `observation` reveals a new event.
     pub fn poll(&mut self, config: &MemberConfig, observation: &Observation) -> JournalStats {
         let now = Instant::now();
-        self.pending_events.extend(self.detector.on_observation(observation, memory::oom_kill_count(), now));
+        self.pending_events.extend(self.detector.on_observation(observation, oom_and_swap::oom_kill_count(), now));
         if let Some(Ok((stats, elapsed))) =
             self.reader_thread.take_if(|thread| thread.is_finished()).map(JoinHandle::join)
         {

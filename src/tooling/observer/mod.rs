@@ -1,14 +1,14 @@
 //! Collects the agent's full observation of the local member, including which peers it can reach. Makes no decisions,
 //! and every probe has a timeout.
 
-mod capacity_monitor;
 mod disk_probe;
 mod disk_usage_monitor;
 mod journal_monitor;
-mod memory;
+mod oom_and_swap;
 mod port_probe;
 pub mod schema_monitor;
 mod supervisor_poller;
+mod write_rate_and_size_monitor;
 mod write_stalls;
 
 use std::sync::{Arc, Mutex};
@@ -32,13 +32,13 @@ use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe, WriteStall};
 use protocol::types::process_and_crashes::CrashStats;
 
-use self::capacity_monitor::WriteRateAndSizeMonitor;
 use self::disk_probe::DiskWriteProbe;
 use self::disk_usage_monitor::DiskUsageMonitor;
 use self::journal_monitor::JournalMonitor;
 use self::port_probe::PeerPortProber;
 use self::schema_monitor::SchemaChecksumMonitor;
 use self::supervisor_poller::SupervisorPoller;
+use self::write_rate_and_size_monitor::WriteRateAndSizeMonitor;
 use self::write_stalls::{
     STALL_THRESHOLD, WriteStallContext, WriteStallDetector, count_client_sessions, query_metadata_locks,
 };
@@ -87,7 +87,7 @@ pub struct MemberObserver {
     log_scan: Mutex<(u64, ErrorLogScan)>,
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
     write_stalls: Mutex<WriteStallCache>,
-    capacity_monitor: Mutex<WriteRateAndSizeMonitor>,
+    write_rate_and_size_monitor: Mutex<WriteRateAndSizeMonitor>,
     disk_usage_monitor: Mutex<DiskUsageMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
     schema_monitor: Arc<SchemaChecksumMonitor>,
@@ -112,7 +112,7 @@ impl MemberObserver {
             log_scan: Mutex::default(),
             ports: Mutex::default(),
             write_stalls: Mutex::default(),
-            capacity_monitor: Mutex::default(),
+            write_rate_and_size_monitor: Mutex::default(),
             disk_usage_monitor: Mutex::default(),
             journal_monitor: Mutex::default(),
             schema_monitor: Arc::default(),
@@ -147,7 +147,7 @@ impl MemberObserver {
                 Some(stall) if stall.stalled_secs >= STALL_THRESHOLD.as_secs() => observation.write_stall = Some(stall),
                 early => observation.lock_wait = early.filter(|stall| stall.running_statement.is_none()),
             }
-            if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.capacity_monitor.lock()) {
+            if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.write_rate_and_size_monitor.lock()) {
                 observation.capacity = monitor.poll(&self.sql, server, started_at.elapsed());
             }
             let synced_at = observation.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
@@ -285,7 +285,7 @@ impl MemberObserver {
             has_backup_job: backup_status_file::is_backup_job_deployed(),
             backup_status: backup_status_file::read_backup_status(&self.config.paths.run_dir),
             ephemeral_free_bytes: ephemeral.into_iter().flatten().filter_map(free_disk_bytes).min(),
-            swapped_bytes: observation.process.as_ref().and_then(|process| memory::swapped_bytes(process.pid)),
+            swapped_bytes: observation.process.as_ref().and_then(|process| oom_and_swap::swapped_bytes(process.pid)),
             clock_unix_secs: Some(clock::unix_time_secs()),
             next_expiring_certificate: CertificateExpiry::earliest(
                 &self.config.certificate_expiries,
@@ -299,7 +299,7 @@ impl MemberObserver {
 
     /// Returns the last `SHOW GLOBAL STATUS` sample. Observations omit it because other members do not need it.
     pub fn last_global_status_sample(&self) -> Arc<GlobalStatus> {
-        self.capacity_monitor.lock().map(|monitor| monitor.last_global_status()).unwrap_or_default()
+        self.write_rate_and_size_monitor.lock().map(|monitor| monitor.last_global_status()).unwrap_or_default()
     }
 
     pub fn config(&self) -> &MemberConfig {

@@ -20,7 +20,7 @@ use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{Member, join_names};
 use protocol::types::fence::MAX_FENCE_SECS;
 use protocol::types::maintenance::{
-    MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting, UnfinishedOperation,
+    MaintenanceModeState, MaintenanceRecord, MaintenanceRecords, MaintenanceScope, UnfinishedOperation,
 };
 use protocol::types::observation::PeerStatus;
 use tooling::cli::find_member;
@@ -161,7 +161,7 @@ impl<'a> MaintenanceController<'a> {
         let unfinished = current
             .map(|n| n.unfinished.iter().filter(|u| !is_healthy(&u.member)).cloned().collect())
             .unwrap_or_default();
-        let state = MaintenanceSetting::Off { ended_by: operator.to_owned(), ended_at: now };
+        let state = MaintenanceModeState::Off { ended_by: operator.to_owned(), ended_at: now };
         let record = MaintenanceRecord {
             revision: maintenance.records().next_revision(&scope),
             setting: state,
@@ -303,10 +303,10 @@ impl EnableMaintenanceRequest {
         in_flight: &[UnfinishedOperation],
     ) -> MaintenanceRecord {
         let since = match current.filter(|n| n.owner() == self.owner).map(|n| &n.setting) {
-            Some(MaintenanceSetting::On { since, .. }) => *since,
-            Some(MaintenanceSetting::Off { .. }) | None => now,
+            Some(MaintenanceModeState::On { since, .. }) => *since,
+            Some(MaintenanceModeState::Off { .. }) | None => now,
         };
-        let state = MaintenanceSetting::On {
+        let state = MaintenanceModeState::On {
             owner: self.owner.clone(),
             reason: self.reason.clone(),
             since,
@@ -318,7 +318,7 @@ impl EnableMaintenanceRequest {
 
     /// Returns whether `current` already has this request's owner, reason and (approximate) end time.
     fn matches_record(&self, current: &MaintenanceRecord) -> bool {
-        matches!(&current.setting, MaintenanceSetting::On { owner, reason, until, .. }
+        matches!(&current.setting, MaintenanceModeState::On { owner, reason, until, .. }
             if *owner == self.owner && *reason == self.reason && until.abs_diff(self.until_unix_secs) <= END_TIME_TOLERANCE_SECS)
     }
 }

@@ -11,7 +11,7 @@ use crate::rules::recovery_target::TargetUnreachable::{
     ArchiveGap, BeforeBackup, BeyondArchive, DivergedChain, NoSuchTransaction, NothingToSkip,
 };
 use crate::rules::recovery_target::{
-    ArchiveEnd, IdFingerprint, RecoveryRequest, RecoveryTarget, ReplayPlanner, TargetUnreachable, segment_spans,
+    ArchiveEnd, RecoveryRequest, RecoveryTarget, ReplayPlanner, TargetUnreachable, TransactionsAroundId, segment_spans,
     window_beyond_binlogs,
 };
 
@@ -182,7 +182,7 @@ fn time_before_all_backups_selects_the_oldest_with_a_binlog_position() {
 fn id_is_ambiguous_if_overlapping_segments_differ_around_it() {
     let statement = |text: &str| BinlogTransaction { summary: text.into(), ..ddl(6) };
     let fingerprint = |target, after, log| {
-        let mut fingerprint = IdFingerprint::new(id(target));
+        let mut fingerprint = TransactionsAroundId::new(id(target));
         archived(after, log).iter().for_each(|transaction| fingerprint.push_transaction(transaction));
         fingerprint
     };

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
-use super::startup_watchdog::StartupTimeouts;
+use super::startup_watchdog::WatchdogTimeouts;
 use crate::types::datadir::DatadirState;
 use crate::types::observation::{Observation, TransferStall};
 use crate::types::process_and_crashes::ProcessId;
@@ -90,7 +90,7 @@ impl DonorWatchdog {
     }
 }
 
-impl StartupTimeouts {
+impl WatchdogTimeouts {
     /// Returns the donor's stall timeout. It is longer than the joiner's, because an abort by the joiner gives both
     /// sides a clearer error.
     pub fn donor_stall_timeout(&self) -> Duration {
@@ -145,7 +145,7 @@ mod tests {
         };
         let sent = |pairs: &[(i32, u64)]| sample_for(1, pairs);
         let timeout =
-            StartupTimeouts { pc_recovery: Duration::ZERO, stall: Duration::from_secs(20) }.donor_stall_timeout();
+            WatchdogTimeouts { pc_recovery: Duration::ZERO, stall: Duration::from_secs(20) }.donor_stall_timeout();
         let rows = [
             (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 10)]))], 26, true, "nothing sent"),
             (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 11)]))], 45, false, "sent data recently"),

@@ -10,7 +10,7 @@ use galera::wsrep::WsrepStatus;
 
 use super::RunningServer;
 use super::donor_watchdog::is_donor_without_transfer;
-use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupTimeouts};
+use super::startup_watchdog::{JoinTargetStatus, RestartReason, WatchdogTimeouts};
 use crate::rules::health::write_impairment;
 use crate::rules::leave::is_primary_with_complete_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
@@ -34,32 +34,30 @@ impl RunningServer {
     pub(super) fn abort_reason(
         &self,
         log: &str,
-        timeouts: StartupTimeouts,
+        timeouts: WatchdogTimeouts,
         fenced: bool,
         now: Instant,
-    ) -> Option<StartupAbortReason> {
+    ) -> Option<RestartReason> {
         let log = if self.process.start_mode == StartMode::Adopted { "" } else { log };
         if self.isolated_for_shutdown {
-            return Some(StartupAbortReason::IsolatedForShutdown);
+            return Some(RestartReason::IsolatedForShutdown);
         }
         if let Some(since) = self.disconnected_since {
             // Do not wait for the timeout if Galera logged a fatal error, for example at the end of a failed transfer.
             let logged_fatal = find_fatal_gcomm_error(log).or(find_restart_required_error(log)).is_some();
-            return (now > since + DISCONNECTED_TIMEOUT || logged_fatal).then_some(StartupAbortReason::Disconnected);
+            return (now > since + DISCONNECTED_TIMEOUT || logged_fatal).then_some(RestartReason::Disconnected);
         }
         if !self.is_starting() {
             let is_overdue = |since: &Instant| now > *since + DONOR_WITHOUT_TRANSFER_TIMEOUT;
-            return self
-                .donor_without_transfer_since
-                .filter(is_overdue)
-                .map(|_| StartupAbortReason::DonorWithoutTransfer);
+            return self.donor_without_transfer_since.filter(is_overdue).map(|_| RestartReason::DonorWithoutTransfer);
         }
         if let Some(line) = find_restart_required_error(log) {
-            return Some(StartupAbortReason::FatalLogLine(line.to_owned()));
+            return Some(RestartReason::FatalLogLine(line.to_owned()));
         }
         // During a joint bootstrap the coordinator owns the timeout, because a member may need a long InnoDB recovery.
         let coordinated = self.process.start_mode.starts_from_saved_view() && fenced;
-        let timeouts = if coordinated { StartupTimeouts { pc_recovery: timeouts.stall, ..timeouts } } else { timeouts };
+        let timeouts =
+            if coordinated { WatchdogTimeouts { pc_recovery: timeouts.stall, ..timeouts } } else { timeouts };
         self.startup_watchdog.abort_reason(self.process.start_mode, timeouts, now)
     }
 
@@ -105,7 +103,7 @@ impl RunningServer {
         peers: &[PeerStatus],
         log: &str,
         fenced: bool,
-    ) -> Option<StartupAbortReason> {
+    ) -> Option<RestartReason> {
         // Clients can inject text into the error log, so ignore the log while a peer is primary and has data.
         if peers.iter().any(is_primary_with_complete_data) {
             return None;
@@ -114,10 +112,10 @@ impl RunningServer {
             self.process.start_mode.starts_from_saved_view() && !fenced && is_in_primary_component(log) != Some(true);
         let blocked = pc_recovery_abort_reason(own, peers).filter(|_| in_pc_recovery);
         self.blocked_pc_recovery_polls = blocked.as_ref().map_or(0, |_| self.blocked_pc_recovery_polls + 1);
-        let logged_fatal = find_quorum_failure(log).map(|line| StartupAbortReason::FatalLogLine(line.to_owned()));
+        let logged_fatal = find_quorum_failure(log).map(|line| RestartReason::FatalLogLine(line.to_owned()));
         logged_fatal.or(blocked
             .filter(|_| self.blocked_pc_recovery_polls >= MAX_BLOCKED_PC_RECOVERY_POLLS)
-            .map(StartupAbortReason::PcRecoveryBlocked))
+            .map(RestartReason::PcRecoveryBlocked))
     }
 }
 

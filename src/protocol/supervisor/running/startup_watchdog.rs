@@ -21,9 +21,10 @@ const PRIMARY_LOST_TIMEOUT: Duration = Duration::from_millis(1500);
 /// last member of its component, which then waits for it. The value exceeds the time that an agent needs to restart.
 const NO_DONOR_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The reason why the supervisor stops a `mariadbd` that cannot reach Synced, before deciding again how to start it.
+/// The reason why the supervisor stops a `mariadbd` that cannot reach or regain Synced, and then decides again how
+/// to start it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StartupAbortReason {
+pub enum RestartReason {
     /// The state transfer has received no data for this long.
     TransferStalled(Duration),
     /// The error log has shown a non-primary component for this long.
@@ -48,39 +49,35 @@ pub enum StartupAbortReason {
     ClusterMovedOn(PrimaryInNewGroup),
 }
 
-impl fmt::Display for StartupAbortReason {
+impl fmt::Display for RestartReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            StartupAbortReason::TransferStalled(elapsed) => {
+            RestartReason::TransferStalled(elapsed) => {
                 write!(f, "the state transfer has received no data for {} s", elapsed.as_secs())
             }
-            StartupAbortReason::NonPrimaryTimeout(elapsed) => {
+            RestartReason::NonPrimaryTimeout(elapsed) => {
                 write!(f, "the error log has shown no primary component for {} s", elapsed.as_secs())
             }
-            StartupAbortReason::NoPrimaryToJoin => {
-                f.write_str("the primary component that this member was joining is gone")
-            }
-            StartupAbortReason::NoDonor => f.write_str("this member needs a state transfer, and no donor is left"),
-            StartupAbortReason::StartupStalled(elapsed) => {
+            RestartReason::NoPrimaryToJoin => f.write_str("the primary component that this member was joining is gone"),
+            RestartReason::NoDonor => f.write_str("this member needs a state transfer, and no donor is left"),
+            RestartReason::StartupStalled(elapsed) => {
                 write!(f, "mariadbd startup has made no progress for {} s", elapsed.as_secs())
             }
-            StartupAbortReason::IsolatedForShutdown => {
+            RestartReason::IsolatedForShutdown => {
                 f.write_str("a previous galera-start isolated mariadbd for a shutdown and did not finish stopping it")
             }
-            StartupAbortReason::Disconnected => {
-                f.write_str("mariadbd is running but disconnected from its Galera group")
-            }
-            StartupAbortReason::DonorWithoutTransfer => {
+            RestartReason::Disconnected => f.write_str("mariadbd is running but disconnected from its Galera group"),
+            RestartReason::DonorWithoutTransfer => {
                 f.write_str("mariadbd is still Donor/Desynced although its state transfer has ended")
             }
-            StartupAbortReason::FatalLogLine(line) => f.write_str(line),
-            StartupAbortReason::PcRecoveryBlocked(reason) => reason.fmt(f),
-            StartupAbortReason::ClusterMovedOn(others) => others.fmt(f),
+            RestartReason::FatalLogLine(line) => f.write_str(line),
+            RestartReason::PcRecoveryBlocked(reason) => reason.fmt(f),
+            RestartReason::ClusterMovedOn(others) => others.fmt(f),
         }
     }
 }
 
-impl StartupAbortReason {
+impl RestartReason {
     /// Formats this abort reason for a `mariadbd` that is left running because of maintenance mode.
     pub fn describe_blocked_by_maintenance(&self, blocked: &BlockedByMaintenance) -> String {
         format!("{self}; {blocked}, so mariadbd is left running")
@@ -176,9 +173,9 @@ pub struct StartupWatchdog {
     pub progress_count: u64,
 }
 
-/// The configured timeouts for a starting `mariadbd`.
+/// The configured timeouts after which a watchdog restarts `mariadbd`.
 #[derive(Debug, Clone, Copy)]
-pub struct StartupTimeouts {
+pub struct WatchdogTimeouts {
     /// Maximum time to wait without a primary component.
     pub pc_recovery: Duration,
     /// Maximum time without received data or other startup progress.
@@ -275,10 +272,10 @@ impl StartupWatchdog {
     }
 
     /// Returns a reason to abort the start if it has stalled, or if the component or donor that it needs is gone.
-    pub fn abort_reason(&self, mode: StartMode, timeouts: StartupTimeouts, now: Instant) -> Option<StartupAbortReason> {
+    pub fn abort_reason(&self, mode: StartMode, timeouts: WatchdogTimeouts, now: Instant) -> Option<RestartReason> {
         let elapsed = |at: Instant| now.saturating_duration_since(at);
         if let Some(stall) = self.last_received_at.map(elapsed).filter(|stall| *stall > timeouts.stall) {
-            return Some(StartupAbortReason::TransferStalled(stall));
+            return Some(RestartReason::TransferStalled(stall));
         }
         // A temporary loss of quorum is no reason to restart while a transfer is running.
         let receiving = self.last_received_at.is_some();
@@ -286,7 +283,7 @@ impl StartupWatchdog {
             && elapsed(self.primary_changed_at) > timeouts.pc_recovery
             && !receiving
         {
-            return Some(StartupAbortReason::NonPrimaryTimeout(elapsed(self.primary_changed_at)));
+            return Some(RestartReason::NonPrimaryTimeout(elapsed(self.primary_changed_at)));
         }
         // An adopted server with an open client port may be serving, however slowly. Only its log can cause an abort.
         if mode == StartMode::Adopted && !self.last_sample.sql_reports_joining && !self.last_sample.client_port_closed {
@@ -303,20 +300,20 @@ impl StartupWatchdog {
             && self.last_sample.logged_primary != Some(true)
             && without_primary.is_some_and(|a| a > limit)
         {
-            return Some(StartupAbortReason::NoPrimaryToJoin);
+            return Some(RestartReason::NoPrimaryToJoin);
         }
         if mode == StartMode::Join
             && self.last_sample.waiting_for_donor
             && without_primary.is_some_and(|a| a > NO_DONOR_TIMEOUT)
         {
-            return Some(StartupAbortReason::NoDonor);
+            return Some(RestartReason::NoDonor);
         }
         let idle = elapsed(self.last_progress_at);
-        (idle > timeouts.stall && !receiving).then_some(StartupAbortReason::StartupStalled(idle))
+        (idle > timeouts.stall && !receiving).then_some(RestartReason::StartupStalled(idle))
     }
 
     /// Returns the idle time and timeout of the incoming state transfer, or `None` if there is no transfer.
-    pub fn transfer_stall(&self, timeouts: StartupTimeouts, now: Instant) -> Option<TransferStall> {
+    pub fn transfer_stall(&self, timeouts: WatchdogTimeouts, now: Instant) -> Option<TransferStall> {
         // No script runs during an IST, so progress is measured by applied write sets.
         let incremental = self.last_sample.sql_reports_joining.then_some(self.last_progress_at);
         let since = incremental.or(self.last_received_at)?;
@@ -359,8 +356,8 @@ mod tests {
 
     use super::*;
 
-    const TIMEOUTS: StartupTimeouts =
-        StartupTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
+    const TIMEOUTS: WatchdogTimeouts =
+        WatchdogTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
 
     /// Feeds a new watchdog with samples: (seconds since the start, sample, whether a primary component is reachable).
     fn watchdog_after(samples: &[(u64, StartupSample, bool)]) -> (StartupWatchdog, Instant) {

@@ -5,7 +5,7 @@ use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;
 
 use super::post_sync::PostSyncResult;
-use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupSample, TransferPhase};
+use super::startup_watchdog::{JoinTargetStatus, RestartReason, StartupSample, TransferPhase};
 use super::*;
 use crate::fixtures::{
     down_member, epoch_history, instant_at_secs, non_primary_member, pending_epoch, position_at, primary_member,
@@ -294,7 +294,7 @@ fn donor_without_transfer_is_restarted_after_ten_seconds() {
             server.record_donor_sample(script_at == Some(second), &stuck.disk, instant_at_secs(second));
         }
         let reason = |now| server.abort_reason("", TIMEOUTS, false, now);
-        assert_eq!(first_second_when(|now| reason(now) == Some(StartupAbortReason::DonorWithoutTransfer)), from);
+        assert_eq!(first_second_when(|now| reason(now) == Some(RestartReason::DonorWithoutTransfer)), from);
     }
 }
 
@@ -491,7 +491,7 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
 
 #[test]
 fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
-    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(StartupAbortReason::NoPrimaryToJoin));
+    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(RestartReason::NoPrimaryToJoin));
     let rows = [
         (state_after(Join, [joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
         (state_after(Join, [synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),

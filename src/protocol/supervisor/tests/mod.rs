@@ -27,8 +27,8 @@ use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 use crate::types::process_and_crashes::{ProcessId, ServerProcess};
 
 pub(super) const PID: i32 = 42;
-pub(super) const TIMEOUTS: StartupTimeouts =
-    StartupTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
+pub(super) const TIMEOUTS: WatchdogTimeouts =
+    WatchdogTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
 const BOOT_ID: Uuid = Uuid::from_u128(0xb007);
 const PRIMARY_LOG: &str = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
 const JOIN: &str = "start.decided SaveState WriteGrastateUuid MoveGvwstate Start(Join) mariadbd.started SaveState";

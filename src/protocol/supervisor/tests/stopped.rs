@@ -1,7 +1,7 @@
 //! Tests for the stages in which `mariadbd` is down.
 
 use super::*;
-use crate::supervisor::running::startup_watchdog::StartupAbortReason;
+use crate::supervisor::running::startup_watchdog::RestartReason;
 
 #[test]
 fn position_is_published_between_its_recovery_and_the_start() {
@@ -160,7 +160,7 @@ fn slow_fingerprint_requires_another_poll() {
 fn failed_starts_are_followed_by_backoff() {
     let crashed = |crashes| TestExecutor::waiting_with(|initial| initial.consecutive_crashes = crashes);
     let aborted = |mut vm: TestExecutor, times| {
-        (0..times).for_each(|_| vm.supervisor.restart_backoff.on_start_aborted(StartupAbortReason::NoDonor, vm.now));
+        (0..times).for_each(|_| vm.supervisor.restart_backoff.on_start_aborted(RestartReason::NoDonor, vm.now));
         vm
     };
     let mut requested = crashed(3).fenced();

@@ -11,7 +11,7 @@ use crate::rules::donor_selection::{DonorSelection, select_donors};
 use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::startup::{NonPrimaryDecision, StartDecision};
 use crate::state::{BootstrapIntent, BootstrapProgress, MemberState};
-use crate::supervisor::running::startup_watchdog::StartupAbortReason;
+use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::cluster_topology::join_names;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{PeerStatus, StartMode};
@@ -58,7 +58,7 @@ impl Transitions<'_> {
         match decision {
             NonPrimaryDecision::Bootstrap(proof) => coordinate_bootstrap(proof, peers),
             NonPrimaryDecision::Restart(peers) => {
-                vec![Effect::StopServer(StopReason::Aborted(StartupAbortReason::ClusterMovedOn(peers.clone())))]
+                vec![Effect::StopServer(StopReason::Aborted(RestartReason::ClusterMovedOn(peers.clone())))]
             }
             NonPrimaryDecision::Wait(_) => Vec::new(),
         }
@@ -123,7 +123,7 @@ impl Transitions<'_> {
             | JoinRefused::NotAppliedYet { .. }
             | JoinRefused::BootstrapUnrecorded(_)
             | JoinRefused::ForkedHistory(_)
-            | JoinRefused::OwnPositionUnknown(_) => return Vec::new(),
+            | JoinRefused::UnknownPosition(_) => return Vec::new(),
         };
         self.update_state(|state| state.mark_diverged(diverged_at))
     }

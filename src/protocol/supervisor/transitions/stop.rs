@@ -7,7 +7,7 @@ use galera::wsrep::WsrepClusterStatus;
 
 use super::{Effect, ServerProbeResult, ServerStartInputs, Transitions};
 use crate::state::{CleanShutdown, UnsyncedSst};
-use crate::supervisor::running::startup_watchdog::StartupAbortReason;
+use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::fence::Fence;
 use crate::types::observation::StartMode;
 
@@ -23,7 +23,7 @@ pub enum StopReason {
     /// An operator abandons the member's data.
     DataAbandoned,
     /// The process cannot reach Synced. The supervisor stops it and decides again how to start, without the saved view.
-    Aborted(StartupAbortReason),
+    Aborted(RestartReason),
 }
 
 impl fmt::Display for StopReason {

@@ -23,7 +23,7 @@ use crate::state::{
     BootstrapIntent, CleanShutdown, JointParticipation, MemberNameAndInstanceId, PendingEpoch, PendingJoin,
     SyncedMemberSnapshot,
 };
-use crate::supervisor::running::startup_watchdog::StartupAbortReason;
+use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::epoch::EpochHistory;
 use crate::types::fence::{BootstrapRequest, FenceRefused, RequestedStartMode};
 use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
@@ -815,7 +815,7 @@ fn position_recovery_findings_are_persisted() {
 fn saved_view_is_persisted_before_sigterm() {
     use galera::wsrep::WsrepClusterStatus::NonPrimary;
     use galera::wsrep::WsrepClusterStatus::Primary;
-    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(StartupAbortReason::Disconnected));
+    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(RestartReason::Disconnected));
     let (member_state, view) = (base_state(), saved_view(&[0, 1]));
     let rows = [
         (
@@ -878,7 +878,7 @@ fn saved_view_is_persisted_before_sigterm() {
 #[test]
 fn exit_effects_depend_on_stop_reason() {
     let (member_state, view, abort) =
-        (joining_state(), saved_view(&[0, 1]), StopReason::Aborted(StartupAbortReason::Disconnected));
+        (joining_state(), saved_view(&[0, 1]), StopReason::Aborted(RestartReason::Disconnected));
     let crashed = ServerExit {
         stop_reason: None,
         start_mode: StartMode::PcRecovery,

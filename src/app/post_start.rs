@@ -12,7 +12,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::supervisor::activity_text::PendingPostSyncStep;
 use protocol::types::observation::{Observation, PeerStatus};
 
-/// A rejoin by IST usually ends within this time, during which the hook polls at `FAST_POLL_INTERVAL`.
+/// Initial period in which `post-start` polls at `FAST_POLL_INTERVAL`. A rejoin by IST usually ends within it.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(200);
 

@@ -18,7 +18,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::authentication::{AuthenticationKeys, MAC_BYTES};
 
-/// A zstd compression level that is fast enough to keep up with most disks.
+/// The zstd compression level of each frame. It is fast enough to keep up with most disks.
 const ZSTD_LEVEL: i32 = 3;
 /// Maximum uncompressed size of a frame. Readers refuse larger frames.
 const FRAME_BYTES: usize = 4 << 20;
@@ -30,7 +30,7 @@ const HEADER_START: [u8; 8] = [0x50, 0x2a, 0x4d, 0x18, 4 + 1 + MAC_BYTES as u8, 
 struct MacChain {
     keys: AuthenticationKeys,
     object_key: String,
-    /// Empty before the first frame.
+    /// MAC of the previous frame; empty before the first frame.
     previous_mac: Vec<u8>,
 }
 
@@ -96,7 +96,7 @@ pub(crate) struct FrameWriter<'a> {
     chain: MacChain,
     /// Content of the next frame.
     content: Vec<u8>,
-    /// The previous frame, which another thread compresses while this one reads, encrypts and uploads.
+    /// The thread that compresses the previous frame while the writer's thread reads, encrypts and uploads.
     compressing: Option<JoinHandle<io::Result<SignedFrame>>>,
 }
 

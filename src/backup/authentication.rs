@@ -14,7 +14,7 @@ use ring::hmac;
 use serde::Serialize;
 use subtle::ConstantTimeEq;
 
-/// Length of the passwords that the bosh CLI generates. CredHub's are longer.
+/// Minimum length of an authentication key. The bosh CLI generates passwords of this length; CredHub's are longer.
 const MIN_KEY_BYTES: usize = 20;
 /// Length of the MAC in a segment's name, in hex digits (128 bits).
 const NAME_MAC_DIGITS: usize = 32;
@@ -29,9 +29,9 @@ pub(crate) const MAC_BYTES: usize = 32;
 pub struct AuthenticationKeys {
     /// The key with which new files are written.
     current: hmac::Key,
-    /// Keys that are accepted for reading only.
+    /// Old authentication keys, which are accepted for reading only.
     old: Vec<hmac::Key>,
-    /// Set by `--no-authentication`: every MAC is accepted.
+    /// Whether every MAC is accepted as valid. Set by `--no-authentication`.
     accepts_any_mac: bool,
 }
 
@@ -100,7 +100,8 @@ impl AuthenticationKeys {
     }
 }
 
-/// Each part is preceded by its length, so that bytes cannot be moved from one part to the next.
+/// Computes the HMAC of `parts`. Each part is preceded by its length, so that bytes cannot be moved from one part to
+/// the next.
 fn compute_mac(key: &hmac::Key, parts: &[&[u8]]) -> hmac::Tag {
     let mut context = hmac::Context::with_key(key);
     for part in parts {

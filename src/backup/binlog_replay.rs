@@ -36,8 +36,8 @@ const RELAY_BATCH_BYTES: u64 = 512 << 20;
 const RELAY_DIR: &str = "#relay";
 const RELAY_LOG_FILE: &str = "relay.000001";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Errors that are not the transaction's fault: none (the SQL thread was stopped), failed I/O, and lack of memory or
-/// disk space. Skipping the transaction would be the wrong remedy.
+/// MariaDB error numbers that stop a replay but are not the transaction's fault: none (the SQL thread was stopped),
+/// failed I/O, and lack of memory or disk space. Skipping the transaction would be the wrong remedy.
 const SERVER_ERRORS: [u16; 10] = [0, 2, 3, 5, 1021, 1026, 1037, 1038, 1041, 1114];
 
 /// Error for an archived transaction that the scratch server cannot apply. Retrying does not help.
@@ -49,7 +49,7 @@ pub(crate) struct ReplayFailed {
     pub last_applied: Option<BinlogCommitId>,
     /// The transaction's redacted summary and MariaDB's error number with its meaning. Never contains row values.
     pub reason: String,
-    /// Name of the backup. After a restore, the ID may be ambiguous without it.
+    /// Name of the backup on which the replay ran. After a restore, the transaction ID may be ambiguous without it.
     backup: String,
     server_log: PathBuf,
 }

@@ -25,7 +25,7 @@ use crate::sql_dump::{DumpSelection, dump_tables};
 use crate::storage::config::StorageConfig;
 use crate::{create, daemon, extract, list_and_remove, list_transactions, restore, verify};
 
-/// Time allowed for `--stop`.
+/// Time that `--stop` waits for the backup daemon to exit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs the backup job. Operators use `galera-ctl backup`, which calls this program.
@@ -230,7 +230,8 @@ fn repository_access(arguments: &Args, config: &BackupConfig, member: &MemberCon
     })
 }
 
-/// Reads the files that need root, creates the job's directories, and drops root privileges.
+/// Builds the command's context: reads the files that need root, creates the job's directories, and drops root
+/// privileges.
 fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberConfig) -> Result<BackupContext> {
     let access = repository_access(arguments, &config, &member).map_err(|e| ConfigError::new(format!("{e:#}")))?;
     if let Some(deployment) = &arguments.source.from_deployment {

@@ -38,7 +38,7 @@ pub struct BackupConfig {
     pub identity: Option<Secret>,
     /// Minimum number of backups to retain.
     pub keep: usize,
-    /// Backups younger than this are retained regardless of their number.
+    /// Minimum time to retain a backup, regardless of the number of backups.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub keep_for: Duration,
     /// Maximum rate at which a backup reads data, in MiB per second; 0 means unlimited.

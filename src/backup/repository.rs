@@ -95,7 +95,7 @@ pub struct RepositoryAccess {
     pub authentication: AuthenticationKeys,
     /// Name of the cluster whose backups are used. `None` stands for the repository's owner, whatever its name.
     pub cluster: Option<String>,
-    /// Allows `cluster` to write to another cluster's repository. Its next backup makes it the owner.
+    /// Whether `cluster` may write to another cluster's repository. Its next backup makes it the owner.
     pub claims_ownership: bool,
 }
 
@@ -151,7 +151,7 @@ impl BackupInventory {
 pub(crate) struct SegmentInventory {
     /// The segments whose names are authentic.
     pub segments: Vec<BinlogSegment>,
-    /// Storage keys of the other segments.
+    /// Storage keys of the segments whose names fail authentication.
     pub unauthenticated: Vec<String>,
 }
 
@@ -185,7 +185,7 @@ impl BackupRepository {
     }
 
     pub(crate) fn inventory(&self) -> Result<BackupInventory> {
-        /// The JSON files are immutable, but are read again after this time so that damage is noticed.
+        /// How long a JSON file stays cached. The files are immutable, but are read again so that damage is noticed.
         const CACHE_LIFETIME: Duration = Duration::from_secs(300);
         let keys: BTreeSet<String> = self.list_keys("full")?.into_iter().collect();
         let is_current =
@@ -392,8 +392,8 @@ impl BackupRepository {
         self.read_authenticated(key, sha256, corrupt, read_content)
     }
 
-    /// Tells apart the causes of a failed read: the storage, a missing private key, `read_content` itself, and the
-    /// stored content. Only the last is reported through `content_error`.
+    /// Passes an object's authenticated content to `read_content`. A read can fail because of the storage, a missing
+    /// private key, `read_content` itself, or the stored content. Only the last is reported through `content_error`.
     fn read_authenticated<T>(
         &self,
         key: &str,
@@ -526,7 +526,7 @@ pub(crate) fn segment_object_key(segment: &BinlogSegment) -> String {
     segment_key_with_mac(segment, &segment.name_mac)
 }
 
-/// The MAC in a segment's name is computed over this key with an empty `mac`.
+/// Builds a segment's storage key with `mac` in its name. The name's MAC is computed over the key with an empty `mac`.
 fn segment_key_with_mac(BinlogSegment { chain, after, last, encrypted, .. }: &BinlogSegment, mac: &str) -> String {
     let commit = |commit: &BinlogCommitId| format!("{:012}-{}", commit.seqno, commit.time.0 / 1000);
     format!(

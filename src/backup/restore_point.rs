@@ -57,11 +57,12 @@ pub(crate) fn archive_gap(error: &anyhow::Error) -> Option<&ArchiveEnd> {
 #[derive(Debug)]
 pub(crate) struct RestorePoint {
     pub stored: StoredBackup,
-    /// The segments up to the recovery target; `None` if there are none, or if they were read only for a plan.
+    /// The spooled binlog segments up to the recovery target; `None` if there are none, or if they were read only for a
+    /// plan.
     pub binlog: Option<SpooledBinlog>,
     pub replay: ReplayPlan,
     pub gtids: RestoredGtids,
-    /// A window with the same state UUID that ends after this point. Only [`Self::from_args`] sets it.
+    /// A recovery window with the same state UUID that ends after this restore point. Only [`Self::from_args`] sets it.
     pub further_window: Option<RecoveryWindow>,
 }
 

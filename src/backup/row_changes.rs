@@ -37,7 +37,8 @@ pub struct TableChange {
     pub kind: ChangeKind,
     pub database: String,
     pub table: String,
-    /// `None` if the rows cannot be counted, because the events are compressed or a column's size is unknown.
+    /// Number of rows changed; `None` if they cannot be counted, because the events are compressed or a column's size
+    /// is unknown.
     pub rows: Option<u64>,
 }
 
@@ -56,7 +57,7 @@ impl Display for TableChange {
 #[derive(Debug, Clone, Copy)]
 enum ColumnSize {
     Fixed(u64),
-    /// The value follows its length, which has this many bytes.
+    /// A variable-size value, preceded by a length field of this many bytes.
     LengthPrefixed(usize),
 }
 
@@ -64,7 +65,7 @@ enum ColumnSize {
 struct TableMap {
     database: String,
     table: String,
-    /// `None` if the size of a column is unknown.
+    /// The size of each column in a row event; `None` if any column's size is unknown.
     columns: Option<Vec<ColumnSize>>,
 }
 
@@ -72,7 +73,7 @@ struct TableMap {
 #[derive(Debug, Default)]
 pub(crate) struct RowChangeCounter {
     tables_by_id: BTreeMap<u64, TableMap>,
-    /// In the order of each change's first row.
+    /// The transaction's changes per table and kind, in the order of each change's first row.
     pub changes: Vec<TableChange>,
 }
 

@@ -50,9 +50,9 @@ const DIR_MODE: u32 = 0o770;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SandboxRole {
     Unused,
-    /// Starts verifications, and cleans up after killed ones.
+    /// The process is the backup daemon, which starts verifications and cleans up after killed ones.
     Daemon,
-    /// Runs the MariaDB tools in the sandbox.
+    /// The process verifies a backup, and runs the MariaDB tools in the sandbox.
     Verifier,
 }
 
@@ -165,7 +165,8 @@ impl Sandbox {
         command.uid(SANDBOX_ID).gid(SANDBOX_ID);
     }
 
-    /// Like [`crate::io_guards_and_hashing::command_killed_with_parent`], but `program` runs as the sandbox user.
+    /// Builds a command that runs `program` as the sandbox user. Otherwise like
+    /// [`crate::io_guards_and_hashing::command_killed_with_parent`].
     pub fn command(&self, program: &Path) -> Command {
         let mut command = external_command("setsid");
         // Without privileges, `uid` and `gid` change only the effective IDs. `setpriv` then changes the others.

@@ -136,8 +136,9 @@ impl<'a> ScratchServer<'a> {
         disk_check.and(done)
     }
 
-    /// Like [`Self::run_with_stall_and_disk_watchdog`], for work that connects to the socket. A compromised server
-    /// could replace its socket with a symlink to the member's, so the path is resolved with the server's permissions.
+    /// Runs `work`, which connects to the server's socket, under [`Self::run_with_stall_and_disk_watchdog`]. A
+    /// compromised server could replace its socket with a symlink to the member's, so the path is resolved with the
+    /// server's permissions.
     fn run_with_socket_access<T: Send + 'static>(
         &mut self,
         description: &str,

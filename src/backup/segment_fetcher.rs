@@ -17,7 +17,7 @@ use crate::repository::{BackupRepository, CHUNK_BYTES};
 
 /// Number of segments that are downloaded at the same time.
 const PARALLEL_DOWNLOADS: usize = 16;
-/// The fastest zstd level that still shrinks binlogs to a fraction of their size.
+/// The zstd level of the binlog spool: the fastest that still shrinks binlogs to a fraction of their size.
 const SPOOL_ZSTD_LEVEL: i32 = 1;
 
 /// Reads segments in order while the next ones are downloaded.
@@ -119,11 +119,11 @@ impl BinlogSpool {
     }
 }
 
-/// A complete [`BinlogSpool`].
+/// A finished [`BinlogSpool`]: downloaded segments, joined into one binlog in a temporary file and ready to be read.
 #[derive(Debug)]
 pub(crate) struct SpooledBinlog {
     file: File,
-    /// Describes the binlog as if it were a single segment.
+    /// The chain and commit range of the spooled binlog, described as a single segment.
     pub span: BinlogSegment,
 }
 

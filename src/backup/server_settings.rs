@@ -10,8 +10,8 @@ use host::sql::LossyUtf8Column;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
-/// The variables that are recorded. Each is also a `mariadbd` option. None may name a file or a plugin, because the
-/// values are read back from the repository.
+/// The server variables that a backup's manifest records. Each is also a `mariadbd` option. None may name a file or a
+/// plugin, because the values are read back from the repository.
 const RECORDED_VARIABLES: [&str; 26] = [
     "automatic_sp_privileges",
     "block_encryption_mode",

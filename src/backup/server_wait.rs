@@ -17,7 +17,8 @@ pub(crate) struct ServerWaitReporter<'a> {
     awaited: &'static str,
     last_progress: u64,
     next_check_at: Instant,
-    /// The members' codes in the last message. The text cannot be compared, because it contains durations.
+    /// The members' diagnosis codes in the last printed message. The text cannot be compared, because it contains
+    /// durations.
     reported_codes: Option<Vec<MemberCode>>,
 }
 
@@ -27,7 +28,8 @@ impl<'a> ServerWaitReporter<'a> {
         ServerWaitReporter { context, awaited, last_progress: 0, next_check_at, reported_codes: None }
     }
 
-    /// Takes the current value of a progress counter and returns it, for use with `run_with_stall_timeout`.
+    /// Records a progress counter's value, and prints the reason for the wait if the counter has stalled. Returns
+    /// `progress` unchanged, for use with `run_with_stall_timeout`.
     pub(crate) fn on_progress(&mut self, progress: u64) -> u64 {
         if progress == self.last_progress && Instant::now() < self.next_check_at {
             return progress;

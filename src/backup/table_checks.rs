@@ -49,7 +49,7 @@ impl CheckedTables {
     }
 }
 
-/// Lists the first few of `tables`.
+/// Formats the first few of `tables` as a comma-separated list, followed by the number of the rest.
 pub(crate) fn format_table_list(tables: &[String]) -> String {
     match tables.split_at_checked(MAX_TABLES_IN_MESSAGE) {
         Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),

@@ -10,10 +10,11 @@ use galera::{server_errors, untrusted_log_text};
 use operations::backup::mariabackup_log::MariabackupSummary;
 
 const NO_ERROR_LOGGED: &str = "no error was logged";
-/// The cause of a failure is near the start of the logs that this module reads.
+/// Maximum number of bytes read from the start of a tool's log. The cause of a failure is near the start.
 const MAX_LOG_BYTES: u64 = 1 << 20;
 
-/// Fails unless `status` is a success. For tools that log nothing but errors, such as `mbstream` and `mariadb-dump`.
+/// Fails with the first line of the tool's log unless `status` is a success. For tools that log nothing but errors,
+/// such as `mbstream` and `mariadb-dump`.
 pub(crate) fn ensure_tool_succeeded(tool: &str, status: ExitStatus, log_path: &Path) -> Result<()> {
     ensure!(
         status.success(),
@@ -47,7 +48,8 @@ pub(crate) fn server_startup_error(log_path: &Path) -> Option<String> {
     server_errors::error_messages(&untrusted_log_text::masked_to_string(&log)).next()
 }
 
-/// Returns as much as can be read: an unreadable log must not hide the failure that is being reported.
+/// Reads up to [`MAX_LOG_BYTES`] from the start of a log. Ignores read errors, because an unreadable log must not hide
+/// the failure that is being reported.
 fn read_log_start(path: &Path) -> Vec<u8> {
     let mut log = Vec::new();
     let _ = File::open(path).and_then(|file| file.take(MAX_LOG_BYTES).read_to_end(&mut log));

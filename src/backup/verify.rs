@@ -47,7 +47,7 @@ pub fn verify_backup_locally(context: &BackupContext, name: Option<&str>) -> Res
 #[derive(Clone, Copy)]
 enum ReplayExtent {
     AllBinlogs,
-    /// Stop where the replay of a later backup has started.
+    /// Replay binlogs only up to where the replay of a later backup has started.
     UnverifiedBinlogs,
 }
 

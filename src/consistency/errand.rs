@@ -14,9 +14,10 @@ use protocol::types::cluster_topology::Member;
 
 /// Agent route that returns [`is_announced`] as JSON.
 pub const ANNOUNCEMENT_ROUTE: &str = "/v1/check-data-errand";
-/// Must exceed the differences between the times at which BOSH starts the runs. Otherwise two instances run the check.
+/// Time for which an errand run announces itself and polls for other runs. It must exceed the differences between the
+/// times at which BOSH starts the runs. Otherwise two instances run the check.
 const ANNOUNCEMENT_PERIOD: Duration = Duration::from_secs(5);
-/// An older announcement was left by a run that was killed.
+/// Age at which an errand run's announcement is ignored, because it was left by a run that was killed.
 const MAX_ANNOUNCEMENT_AGE: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -60,7 +60,7 @@ struct ScheduleInputs {
     now: Timestamp,
     /// The most recent scheduled time; `None` if the schedule is disabled.
     scheduled_at: Option<Timestamp>,
-    /// In the order of the configuration.
+    /// The Synced members of the primary component, in the order of the configuration.
     synced_members: Vec<SyncedMember>,
     in_maintenance: bool,
     differing_tables: Vec<TableName>,
@@ -68,7 +68,7 @@ struct ScheduleInputs {
 
 #[derive(Debug)]
 struct ScheduleState {
-    /// Scheduled times up to this one need no check: the end of the last full check, or the agent's first start.
+    /// The time up to which scheduled checks count as done: the end of the last full check, or the agent's first start.
     covered_until: Timestamp,
     last_failure: Option<FailedCheck>,
     last_recheck: Option<Recheck>,
@@ -122,7 +122,8 @@ fn covers_all_tables(summary: &DataCheckSummary) -> bool {
     summary.scope.is_none() && summary.incomplete_tables == 0
 }
 
-/// Starts the thread. `latest_poll` supplies the agent's latest poll of all members, in the order of the configuration.
+/// Starts the thread that runs scheduled data checks and rechecks. `latest_poll` supplies the agent's latest poll of
+/// all members, in the order of the configuration.
 pub fn spawn_scheduler(
     member: MemberConfig,
     config: &DataCheckConfig,

@@ -63,7 +63,8 @@ impl ConsistencyStore {
 }
 
 impl ConsistencyRecord {
-    /// Shortens the list of differences. Every grouping of members remains, so the rules reach the same decisions.
+    /// Builds the status that the member reports, with a shortened list of differences. Every grouping of members
+    /// remains, so the rules reach the same decisions.
     fn to_status(&self) -> ConsistencyStatus {
         let mut counts = BTreeMap::new();
         let listed = self.differences.iter().filter(|difference| {

@@ -52,7 +52,8 @@ impl<'a> ReportedDifferences<'a> {
     }
 }
 
-/// Ignores `detected_at`, because each agent records its own time.
+/// Returns true if two reports describe the same difference. Ignores `detected_at`, because each agent records its own
+/// time.
 fn is_same_difference(one: &Difference, other: &Difference) -> bool {
     (one.kind, &one.object, &one.detail, &one.groups) == (other.kind, &other.object, &other.detail, &other.groups)
 }
@@ -99,7 +100,7 @@ pub fn render_data_check_line(check: Option<&DataCheckSummary>) -> String {
     format!("{finished_at} UTC, {result}{incomplete}{scope}").replace(char::is_control, "?")
 }
 
-/// A [`DataCheckSummary`] with its time in RFC 3339 and its result.
+/// The last data check as the status JSON shows it: a [`DataCheckSummary`] with its result and an RFC 3339 time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DataCheckOverview {
     pub finished_at: String,

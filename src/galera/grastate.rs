@@ -21,7 +21,7 @@ pub struct Grastate {
     pub uuid: Uuid,
     /// Seqno of the last commit after a clean shutdown; -1 while the server runs and after a crash.
     pub seqno: i64,
-    /// Set by Galera if this node was the last to leave the cluster. Valid only together with a position.
+    /// Whether Galera marked this node as the last to leave the cluster. Valid only together with a position.
     pub safe_to_bootstrap: bool,
 }
 

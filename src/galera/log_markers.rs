@@ -204,7 +204,7 @@ pub enum LogMarkerKind {
     JoinTimedOut,
     /// This member is ahead of the cluster, so Galera aborts.
     ReversingHistory,
-    /// The other members evicted this one from the group.
+    /// The other members evicted the local member from the Galera group.
     Evicted,
     /// This member lost an inconsistency vote, or detected an inconsistency itself.
     Inconsistent,

@@ -21,14 +21,14 @@ pub const PATH_LENGTH_LIMIT: u64 = 512;
 /// The operation that an xbstream chunk performs on its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MbstreamChunkKind {
-    /// Writes to the file. Followed by length (8 bytes), offset (8), checksum (4) and the data.
+    /// A chunk that writes data to its file. Followed by length (8 bytes), offset (8), checksum (4) and the data.
     Payload,
-    /// Seeks in the file. Followed by an offset (8 bytes).
+    /// A chunk that seeks in its file. Followed by an offset (8 bytes).
     Seek,
     EndOfFile,
-    /// Renames the file. Followed by a length (4 bytes) and the new path.
+    /// A chunk that renames its file. Followed by a length (4 bytes) and the new path.
     Rename,
-    /// Removes the file, or a directory recursively.
+    /// A chunk that removes its file, or a directory recursively.
     Remove,
 }
 

@@ -17,9 +17,9 @@ pub const SERIES_MARKER_FILE: &str = "opened-by-series.log";
 pub struct ReleaseSeries(u16, u16);
 
 impl ReleaseSeries {
-    /// The oldest series that this BOSH release supports.
+    /// MariaDB 10.11, the oldest series that this BOSH release supports.
     pub const V10_11: ReleaseSeries = ReleaseSeries(10, 11);
-    /// The newest series that this BOSH release supports.
+    /// MariaDB 11.8, the newest series that this BOSH release supports.
     pub const V11_8: ReleaseSeries = ReleaseSeries(11, 8);
 
     /// Extracts the series from an upgrade info file or from the output of `mariadbd --version`.

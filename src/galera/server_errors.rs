@@ -5,7 +5,7 @@
 use crate::untrusted_log_text::is_client_echo;
 
 const MAX_MESSAGE_CHARS: usize = 300;
-/// A message is cut after the first of these words, because a secret may follow.
+/// Words that may precede a secret in an error message. The message is cut after the first of them.
 const SECRET_WORDS: [&str; 4] = ["password", "passwd", "secret", "identified"];
 
 /// Returns the error messages in `output`, oldest first, without option values and client statements.

@@ -46,7 +46,7 @@ impl FromStr for Gtid {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TransactionId {
     pub seqno: u64,
-    /// 0 for the commit itself.
+    /// The transaction's place among those without a seqno (DDL) after commit `seqno`; 0 for the commit itself.
     pub index: u32,
 }
 

@@ -13,7 +13,8 @@ use crate::uuid::Uuid;
 pub enum WsrepClusterStatus {
     Primary,
     NonPrimary,
-    /// Not in any component, for example after an inconsistency or after losing against a second primary component.
+    /// The member is not in any component, for example after an inconsistency or after losing against a second primary
+    /// component.
     Disconnected,
 }
 
@@ -31,7 +32,7 @@ pub enum WsrepLocalState {
     Joined,
     /// State 4: caught up with the cluster.
     Synced,
-    /// Voted out of the cluster because its data differs from the other members'.
+    /// The member was voted out of the cluster because its data differs from the other members'.
     Inconsistent,
 }
 

@@ -22,7 +22,7 @@ use crate::random::random_uuid;
 use crate::seed_and_heartbeat::native_password_hash;
 use crate::sql::quote_literal;
 
-/// The only address from which the account can log in.
+/// The loopback address, the only host from which the administrative port's account can log in.
 const LOOPBACK: &str = "127.0.0.1";
 
 /// Returns the path of the option file with which clients log in on the administrative port of the server at `socket`.
@@ -30,8 +30,9 @@ pub fn option_file_path(socket: &Path) -> PathBuf {
     socket.with_extension("admin.cnf")
 }
 
-/// Generates a password and writes the option file. Returns the path of the `init_file` that creates the account. Must
-/// not be called while `mariadbd` is running, because the server would keep the previous password.
+/// Generates the administrative port's password and writes the client option file. Returns the path of the `init_file`
+/// that creates the account. Must not be called while `mariadbd` is running, because the server would keep the previous
+/// password.
 pub fn write_credentials(server: &MariaDbConfig, admin_port: AdminPortConfig) -> Result<PathBuf> {
     let password = random_uuid()?.to_string();
     let account = format!("{}@'{LOOPBACK}'", quote_literal(&server.admin_user));
@@ -64,7 +65,8 @@ pub fn write_credentials(server: &MariaDbConfig, admin_port: AdminPortConfig) ->
     Ok(init_file)
 }
 
-/// Reads the address and credentials from the option file. Returns `None` for a server that no supervisor started.
+/// Reads the administrative port's address and credentials from its option file. Returns `None` for a server that no
+/// supervisor started.
 pub(crate) fn read_connection_options(socket: &Path) -> Option<OptsBuilder> {
     let text = fs::read_to_string(option_file_path(socket)).ok()?;
     let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));

@@ -11,15 +11,16 @@ use serde::{Deserialize, Serialize};
 use crate::config::MemberPaths;
 use crate::files::{read_if_exists, remove_durably, write_atomically};
 
-/// A saved state older than this is ignored: it belongs to an earlier stop that never reached drain.
+/// Maximum age of the delete intent that `pre-stop` saved. An older one is ignored: it belongs to an earlier stop that
+/// never reached drain.
 const MAX_AGE: Duration = Duration::from_secs(3600);
 
 /// BOSH's plan for the instance and the deployment after the current stop. Each value is `keep` or `delete`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BoshDeleteIntent {
-    /// `BOSH_INSTANCE_NEXT_STATE`
+    /// Whether BOSH will `keep` or `delete` this instance, from `BOSH_INSTANCE_NEXT_STATE`.
     pub instance: String,
-    /// `BOSH_DEPLOYMENT_NEXT_STATE`
+    /// Whether BOSH will `keep` or `delete` the deployment, from `BOSH_DEPLOYMENT_NEXT_STATE`.
     pub deployment: String,
 }
 
@@ -60,7 +61,7 @@ impl BoshDeleteIntent {
         saved.filter(|_| age.is_some_and(|age| age < MAX_AGE)).unwrap_or_default()
     }
 
-    /// Removes the saved state once the stop has finished or was refused.
+    /// Removes the delete intent that `pre-stop` saved, once the stop has finished or was refused.
     pub fn remove_saved(paths: &MemberPaths) {
         let _ = remove_durably(&state_file_path(paths));
     }

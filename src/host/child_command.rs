@@ -21,8 +21,8 @@ pub fn external_command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Like [`external_command`], for `mariadbd` and the MariaDB tools that start other programs. `PATH` is
-/// [`mariadb_search_path`].
+/// Builds a command for `mariadbd` or a MariaDB tool that starts other programs. Its environment contains only `PATH`,
+/// set to [`mariadb_search_path`].
 pub fn mariadb_command(program: &Path) -> Command {
     let directories: Vec<OsString> = mariadb_search_path(program).into_iter().map(PathBuf::into_os_string).collect();
     let mut command = external_command(program);
@@ -36,8 +36,8 @@ pub fn mariadb_search_path(program: &Path) -> Vec<PathBuf> {
     own_dir.into_iter().chain(SST_TOOL_PATH.into_iter().chain(SYSTEM_PATH).map(PathBuf::from)).collect()
 }
 
-/// Builds a command that continues this program's work in another program of this release. It keeps the environment,
-/// which is that program's input, as if the caller had started it directly.
+/// Builds a command that runs another program of this release with the current environment. The environment is that
+/// program's input, as if the caller had started it directly.
 pub fn own_program_command(program: impl AsRef<OsStr>) -> Command {
     Command::new(program)
 }

@@ -14,7 +14,8 @@ pub fn write_consistency_status(state_dir: &Path, status: &ConsistencyStatus) ->
     write_atomically(&state_dir.join(FILE_NAME), &serde_json::to_vec(status)?, 0o640)
 }
 
-/// Reads the status. A missing or unreadable file means that no difference is known.
+/// Reads the agent's persisted [`ConsistencyStatus`]. A missing or unreadable file means that no difference between
+/// members is known.
 pub fn read_consistency_status(state_dir: &Path) -> ConsistencyStatus {
     let content = std::fs::read(state_dir.join(FILE_NAME)).unwrap_or_default();
     serde_json::from_slice(&content).unwrap_or_default()

@@ -149,7 +149,7 @@ impl DataDir {
         self.fingerprint_matching(|_| true)
     }
 
-    /// Like [`Self::fingerprint`], but covers only the table definitions (`.frm` files).
+    /// Hashes the names, sizes and ctimes of the table definitions (`.frm` files), to detect a schema change.
     pub fn schema_fingerprint(&self) -> std::io::Result<DatadirFingerprint> {
         self.fingerprint_matching(|path| path.extension().is_some_and(|extension| extension == "frm"))
     }

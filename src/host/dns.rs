@@ -52,7 +52,7 @@ pub async fn resolve(host: &str, port: u16, max_wait: Duration) -> Result<Socket
     Ok(SocketAddr::new(found, port))
 }
 
-/// Blocking version of [`resolve`].
+/// Resolves a host name or IP literal, blocking for at most `max_wait`. See [`resolve`] for the async version.
 pub fn resolve_blocking(host: &str, port: u16, max_wait: Duration) -> Result<SocketAddr, ResolveError> {
     if let Ok(ip) = host.parse::<IpAddr>() {
         return Ok(SocketAddr::new(ip, port));

@@ -25,7 +25,8 @@ use crate::datadir_and_galera_files::DataDir;
 use crate::files::{read_if_exists, write_atomically};
 use crate::sql::{self, SqlProberWithFallbackConnection};
 
-/// Timeout for each of the two requests. Together they must be well within Galera's default suspect timeout of 5 s.
+/// Timeout for each of the two eviction requests, prepare and evict. Together they must be well within Galera's default
+/// suspect timeout of 5 s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_RECORDED_CRASHES: usize = 16;
 
@@ -110,7 +111,8 @@ fn set_evict_option(config: &MemberConfig, value: &str) -> Result<()> {
         .map_err(sql::to_readable_error)
 }
 
-/// Returns the path of the crash records. Like an evict list, they need not survive a reboot.
+/// Returns the path of the file that lists crashed servers' gcomm UUIDs. Like an evict list, it need not survive a
+/// reboot.
 fn records_path(config: &MemberConfig) -> PathBuf {
     config.paths.run_dir.join("crashed-servers")
 }

@@ -106,7 +106,8 @@ impl Journal {
     }
 
     fn read_last_events(&self) -> std::io::Result<String> {
-        /// Enough for a few hundred events. Crash counts are capped at what fits in this window.
+        /// Size of the journal tail to read, enough for a few hundred events. Crash counts are capped at what fits in
+        /// it.
         const MAX_BYTES: u64 = 64 * 1024;
         read_tail(&self.path, 0, MAX_BYTES)
     }

@@ -22,13 +22,13 @@ use crate::{log, safe_path};
 /// The event that triggers an operator hook. Each event has its own hook directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OperatorHookKind {
-    /// The cluster's diagnosis changed.
+    /// Hook that runs when the cluster's diagnosis changes.
     OnDiagnosis,
-    /// A member is about to be bootstrapped. A failing hook vetoes the bootstrap.
+    /// Hook that runs before a member is bootstrapped. A failure vetoes the bootstrap.
     PreBootstrap,
-    /// The cluster has recovered after a bootstrap.
+    /// Hook that runs once the cluster has recovered after a bootstrap.
     PostBootstrap,
-    /// A cluster recovery failed.
+    /// Hook that runs when a cluster recovery fails.
     OnFailed,
 }
 

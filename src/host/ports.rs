@@ -41,7 +41,7 @@ pub fn probe_port(address: &str, port: u16, timeout: Duration) -> PortProbe {
     }))
 }
 
-/// Async version of [`probe_port`].
+/// Probes a TCP port with a half-open connection. Async version of [`probe_port`].
 pub async fn probe_port_async(address: &str, port: u16, timeout: Duration) -> PortProbe {
     let connect = async {
         let target = dns::resolve(address, port, timeout).await.map_err(std::io::Error::other)?;

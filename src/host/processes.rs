@@ -379,7 +379,8 @@ pub fn kill_donor_scripts(server: i32) -> usize {
     kill_sst_scripts(server, "donor")
 }
 
-/// Like [`kill_donor_scripts`], for the joiner's scripts. Galera then leaves the group gracefully and aborts.
+/// Kills the joiner SST scripts of `server` and their descendants, and returns the number of scripts. Galera then
+/// leaves the group gracefully and aborts.
 pub fn kill_joiner_scripts(server: i32) -> usize {
     kill_sst_scripts(server, "joiner")
 }

@@ -14,7 +14,7 @@ use nix::fcntl::{AtFlags, OFlag, open, openat, readlinkat};
 use nix::sys::stat::{Mode, fstat, fstatat, mkdirat};
 use nix::unistd::Uid;
 
-/// Mode bit of a directory in which users can only remove or rename their own entries.
+/// The sticky bit: the mode bit of a directory in which users can only remove or rename their own entries.
 const STICKY_BIT: u32 = 0o1000;
 const GROUP_OTHER_WRITE_BITS: u32 = 0o022;
 const FILE_TYPE_MASK: u32 = 0o170_000;

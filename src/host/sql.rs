@@ -49,7 +49,7 @@ pub fn connect(socket: &Path, user: &str) -> mysql::Result<Conn> {
     connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT).map(|(connection, _)| connection)
 }
 
-/// Like [`connect`], for statements that may send nothing for up to `read_timeout`.
+/// Connects as the local administrator like [`connect`], with a custom `read_timeout` for slow statements.
 pub fn connect_with_timeout(socket: &Path, user: &str, read_timeout: Duration) -> mysql::Result<Conn> {
     connect_with_read_timeout(socket, user, read_timeout).map(|(connection, _)| connection)
 }
@@ -79,7 +79,7 @@ pub fn usable_admin_option_file(socket: &Path) -> Option<PathBuf> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Route {
     Socket,
-    /// The socket returned error 1040.
+    /// The connection uses the administrative port, because the socket returned error 1040 (too many connections).
     AdminPort,
 }
 
@@ -159,7 +159,8 @@ pub struct SqlProberWithFallbackConnection {
 }
 
 impl SqlProberWithFallbackConnection {
-    /// Like [`probe_server`], but can still return the wsrep status if the server rejects new connections.
+    /// Probes the server and returns the outcome and wsrep status. Unlike [`probe_server`], it can still read the
+    /// status if the server rejects new connections.
     pub fn probe_server(&self, socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>) {
         let started_at = Instant::now();
         // A connection that was opened at the limit is the one that MariaDB reserves for administrators.
@@ -362,7 +363,7 @@ pub fn to_readable_error(error: mysql::Error) -> anyhow::Error {
     }
 }
 
-/// Returns what a failed connection or statement says about the server.
+/// Classifies a failed connection or statement as a [`SqlProbe`] outcome, such as timed out or access denied.
 pub fn classify_error(error: &mysql::Error) -> SqlProbe {
     let io = |kind: ErrorKind, reason: String| match kind {
         ErrorKind::TimedOut | ErrorKind::WouldBlock => SqlProbe::TimedOut,

@@ -11,7 +11,7 @@ use galera::mbstream_repair::{self, DroppedDatabaseTracker, MbstreamChunkKind};
 
 /// Magic number at the start of a zstd frame (RFC 8878).
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
-/// The fastest compression level, because the donor keeps serving clients during the SST.
+/// The zstd level for SST streams: the fastest, because the donor keeps serving clients during the SST.
 const ZSTD_LEVEL: i32 = 1;
 const WRITE_BUFFER_BYTES: usize = 256 << 10;
 

@@ -122,7 +122,7 @@ pub fn prepare_and_drop_privileges(name: &str, required_paths: &[PathsToPrepare]
     prepare_and_switch_user(name, required_paths, || drop_privileges(name))
 }
 
-/// Like [`prepare_and_drop_privileges`], but calls `switch_user` to become the user `name`.
+/// Prepares the required paths like [`prepare_and_drop_privileges`], but calls `switch_user` to become the user `name`.
 pub fn prepare_and_switch_user(
     name: &str,
     required_paths: &[PathsToPrepare],

@@ -18,7 +18,7 @@ use crate::clock::BootInstant;
 use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
 
 const STATE_FILE: &str = "member-state.json";
-/// Copy of the member state from before its last change.
+/// Name of the file that keeps the member state from before its last change.
 const PREVIOUS_STATE_FILE: &str = "member-state.json.previous";
 const FORMAT_VERSION: u32 = 1;
 

@@ -15,7 +15,7 @@ struct EvictionState {
     crashed: MemberSet,
     /// For each crashed member, the peers that have answered its supervisor.
     answers: [MemberSet; 5],
-    /// Never shrinks, as if every agent had died before it cleared its list.
+    /// The evicted members. The set never shrinks, as if every agent had died before it cleared its list.
     evicted: MemberSet,
 }
 
@@ -28,7 +28,8 @@ enum EvictionStep {
 
 struct EvictionModel {
     size: u32,
-    /// If false, a supervisor does not wait for its peers. Verifies that the checker finds the violation.
+    /// Whether a supervisor waits for its peers' answers before an eviction. A test turns this off to verify that the
+    /// checker finds the violation.
     uses_rule: bool,
 }
 
@@ -37,7 +38,8 @@ impl EvictionModel {
         (0..self.size).filter(move |index| set & 1 << index != 0)
     }
 
-    /// Returns the most misleading answer: that of a member which has noticed no crash, partition or eviction yet.
+    /// Returns the view that member `index` reports. It is the most misleading answer: that of a member which has
+    /// noticed no crash, partition or eviction yet.
     fn status(&self, index: u32) -> ViewMembership {
         view_membership(index, 1, &(0..self.size).collect::<Vec<_>>())
     }
@@ -47,7 +49,8 @@ impl EvictionModel {
         !self.uses_rule || check_eviction(&self.status(index).view, false, &answers).is_ok()
     }
 
-    /// Galera makes a component primary if it has a majority, or if all absent members are evicted.
+    /// Returns whether every component that could become primary has a majority. Galera makes a component primary if it
+    /// has a majority, or if all absent members are evicted.
     fn only_majorities_become_primary(&self, state: &EvictionState) -> bool {
         let everyone: MemberSet = (1 << self.size) - 1;
         let mut components = (1..=everyone).filter(|component| component & state.crashed == 0);

@@ -117,7 +117,7 @@ thread_local! {
 
 /// Returns the observation that the agent of member `i` reports.
 pub fn cached_observation(world: &SimWorld, i: usize) -> Arc<Observation> {
-    /// Limits the cache to a few hundred megabytes.
+    /// Number of cached observations above which a cache is cleared. It limits the memory to a few hundred megabytes.
     const MAX_CACHE_ENTRIES: usize = 20_000;
     let node = &world.nodes[i];
     OBSERVATION_CACHE.with_borrow_mut(|cache| {

@@ -37,7 +37,8 @@ impl fmt::Display for RejectedOption {
 /// One line of a `my.cnf` section that the server reads.
 struct ServerOption<'a> {
     section: &'a str,
-    /// The job writes all its server options in one section, which comes before those from `additional_my_cnf`.
+    /// Whether the option comes from `additional_my_cnf`. The job writes all its own server options in one section,
+    /// which comes before the additional ones.
     is_additional: bool,
     name: &'a str,
     /// The value without its enclosing quotes. Escape sequences are kept.

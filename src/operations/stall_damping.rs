@@ -9,7 +9,7 @@ use protocol::rules::health::DAMPING_PERIOD;
 
 /// Time after which peers can see a stall that was detected on this member.
 const PUBLISH_DELAY: Duration = Duration::from_secs(1);
-/// A peer poll older than this is not evidence that the peer is still serving.
+/// Maximum age of a peer poll that still counts as evidence that the peer is serving.
 const MAX_PEER_POLL_AGE: Duration = Duration::from_secs(30);
 
 /// Hysteresis for diverting clients from a stalled member. All times are offsets from the same starting instant.

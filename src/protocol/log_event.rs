@@ -19,7 +19,7 @@ pub enum LogLevel {
 pub struct LogEvent {
     /// A fixed, searchable identifier such as `mariadbd.crashed`.
     pub name: &'static str,
-    /// `None` if the event has no log line.
+    /// Severity of the event's log line; `None` if it has no log line.
     pub level: Option<LogLevel>,
     pub fields: Vec<(&'static str, String)>,
     /// Details of the journal entry; `None` if the event has none.

@@ -1,21 +1,21 @@
 //! Shell commands that messages suggest to the operator. `galera-ctl` is on the `PATH` of every VM, and needs root.
 
-/// Bootstraps the cluster. Followed by a `ForcedBootstrap`, it forces the bootstrap.
+/// The command that bootstraps the cluster. Followed by a `ForcedBootstrap`, it forces the bootstrap.
 pub const BOOTSTRAP_COMMAND: &str = "galera-ctl bootstrap";
 
-/// Shows how a member that refuses to join can rejoin, and which data that would discard.
+/// The command that shows how a member that refuses to join can rejoin, and which data that would discard.
 pub const REJOIN_COMMAND: &str = "galera-ctl rejoin";
 
-/// Abandons a member's data, so that the member rejoins by SST.
+/// The command that abandons a member's data, so that the member rejoins by SST.
 pub const ABANDON_DATA_COMMAND: &str = "galera-ctl rejoin --abandon-data";
 
-/// Opens the SQL client on the local member.
+/// The command that opens the SQL client on the local member.
 pub const SQL_CLIENT_COMMAND: &str = "galera-ctl sql";
 
-/// Manages backups, given a subcommand.
+/// The command that manages backups. Needs a subcommand.
 pub const BACKUP_COMMAND: &str = "galera-ctl backup";
 
-/// Manages maintenance mode, given a subcommand.
+/// The command that manages maintenance mode. Needs a subcommand.
 pub const MAINTENANCE_COMMAND: &str = "galera-ctl maintenance";
 
 /// A shell command suggested to the operator, and the VM on which to run it.

@@ -60,7 +60,7 @@ fn split_unbreakable(text: &str) -> Vec<String> {
     pieces
 }
 
-/// Text in backticks with more words than this is not treated as a command, and may be wrapped.
+/// The maximum number of words for text in backticks to count as a command. Longer text may be wrapped.
 const MAX_QUOTED_WORDS: usize = 16;
 
 /// Wraps each line that exceeds [`TERMINAL_WIDTH`]. A table row continues under its second column, and any other line

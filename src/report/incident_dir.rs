@@ -16,7 +16,7 @@ use host::random::random_uuid;
 const MAX_RETAINED_REPORTS: usize = 5;
 /// Limit on the total size of the retained reports. The oldest are removed first, and the newest is always kept.
 const MAX_TOTAL_BYTES: u64 = 256 * 1024 * 1024;
-/// No report is created if less disk space than this is free, because the database needs the space more.
+/// Minimum free disk space for creating a report. Below it, the database needs the space more.
 const MIN_FREE_BYTES: u64 = 256 * 1024 * 1024;
 
 /// Creates the directory for a new report, such as `20261121T083915Z-5b2c01ff`, accessible only to its owner and group.

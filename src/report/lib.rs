@@ -44,9 +44,9 @@ use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};
 use self::output::{IncidentSummary, render_connectivity_matrix};
 
-/// A member's clock skew is mentioned in the report only if it exceeds this.
+/// Largest clock skew of a member that the report does not mention.
 const MAX_CLOCK_SKEW_MS: u64 = 2000;
-/// A live observation describes the end of the report's time range only if it is at most this much later.
+/// Maximum time after the end of the report's time range at which a live observation still describes that end.
 const MAX_OBSERVATION_DELAY_MS: u64 = 5000;
 /// Report files that stay unpacked next to the bundle, so that they can be read directly.
 pub const UNPACKED_FILES: [&str; 2] = ["report.txt", "timeline.html"];

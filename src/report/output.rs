@@ -21,7 +21,7 @@ pub struct IncidentSummary<'a> {
     pub outages: &'a str,
     pub peers: &'a [PeerStatus],
     pub diagnosis: &'a Diagnosis,
-    /// Output of [`render_connectivity_matrix`].
+    /// The rendered table of which members can reach each other, from [`render_connectivity_matrix`].
     pub connectivity_matrix: &'a str,
     /// Data that could not be collected, and clock skew warnings, one per line.
     pub gaps: &'a str,

@@ -10,7 +10,7 @@ use node::coordinator::{IncidentRecorder, IncidentReportRequest};
 use crate::member::{DEFAULT_REPORT_WINDOW, ReportWindowAndLimit, SecretMasker};
 use crate::{IncidentReporter, UNPACKED_FILES, incident_dir};
 
-/// Short, because the bootstrap waits for the collection.
+/// Time allowed for each member to send its part of the report. Short, because the bootstrap waits for the collection.
 const MEMBER_REPORT_TIMEOUT: Duration = Duration::from_millis(2000);
 const MAX_MEMBER_REPORT_BYTES: u64 = 8 * 1024 * 1024;
 

@@ -15,7 +15,8 @@ pub const STATUS_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// Age of the status file at which the backup daemon is assumed to have exited.
 const STALE_AFTER_SECS: u64 = 10;
 const STATUS_FILE_NAME: &str = "backups.json";
-/// The BOSH agent creates this link when it installs the job, and deletes it when the job is removed from the VM.
+/// Path of the `backup` job's symlink. The BOSH agent creates it when it installs the job, and deletes it when the job
+/// is removed from the VM.
 const BACKUP_JOB_LINK: &str = "/var/vcap/jobs/backup";
 
 /// Returns whether the `backup` job is deployed on this VM, even if it is stopped.

@@ -51,7 +51,7 @@ pub fn run_main<A: Parser>(program: &str, run: impl FnOnce(A) -> anyhow::Result<
     }
 }
 
-/// Like [`run_main`], for daemons: also writes a fatal error to the `--log` file.
+/// Implements `main` for a daemon: like [`run_main`], but also writes a fatal error to the `--log` file.
 pub fn run_daemon_main<A: Parser>(
     program: &str,
     daemon_args: impl FnOnce(&A) -> &DaemonArgs,

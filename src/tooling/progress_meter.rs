@@ -12,7 +12,7 @@ use protocol::format::{format_approx_duration, format_bytes};
 use protocol::terminal_text::{TERMINAL_WIDTH, sanitize_for_terminal, wrap_indented};
 
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
-/// The speed of the first seconds says little about the rest.
+/// Time before the meter first estimates the remaining time. The speed of the first seconds says little about the rest.
 const MIN_ELAPSED_FOR_ESTIMATE: Duration = Duration::from_secs(3);
 const CLEAR_LINE: &str = "\r\x1b[K";
 
@@ -20,13 +20,14 @@ const CLEAR_LINE: &str = "\r\x1b[K";
 #[derive(Debug, Clone, Copy)]
 pub enum WorkUnit {
     Bytes,
-    /// Items with this plural name, such as "transactions".
+    /// Work is counted in items with this plural name, such as "transactions".
     Items(&'static str),
 }
 
 /// Prints the progress of an activity until the meter is dropped. Until then, print only with [`print_above_meter`].
 pub struct ProgressMeter {
-    /// Dropping the sender stops the thread. `None` if the thread could not be started.
+    /// The thread that prints the progress, and a sender that stops it when dropped. `None` if the thread could not be
+    /// started.
     running: Option<(Sender<()>, JoinHandle<()>)>,
 }
 

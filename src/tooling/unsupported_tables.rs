@@ -10,8 +10,9 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::types::schema_fingerprint::{TableCountWithExamples, UnsupportedTables};
 
-/// Lists InnoDB tables that have `GEN_CLUST_INDEX`, which InnoDB creates if there is no primary key or usable unique
-/// key. Sequences have it too, and are excluded by `DICT_TF_MASK_NO_ROLLBACK`. A `#` starts a partition suffix.
+/// SQL query that lists InnoDB tables without a primary key or usable unique key, for which InnoDB creates
+/// `GEN_CLUST_INDEX`. Sequences have that index too, and are excluded by `DICT_TF_MASK_NO_ROLLBACK`. A `#` starts a
+/// partition suffix.
 const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FOR \
     SELECT DISTINCT SUBSTRING_INDEX(name, '#', 1) FROM ( \
       SELECT MAX(name) AS name FROM ( \

@@ -13,12 +13,13 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-/// Exceeds the default `repl.causal_read_timeout` of 30 s, so that no abandoned session stays on the server.
+/// Timeout for one causal read. Exceeds the default `repl.causal_read_timeout` of 30 s, so that no abandoned session
+/// stays on the server.
 const READ_TIMEOUT: Duration = Duration::from_secs(35);
-/// Limits the load that unauthenticated callers can cause.
+/// Pause after each causal read, which limits the load that unauthenticated callers can cause.
 const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(10);
 
-/// The start time and the outcome of a read.
+/// The start time and the outcome of a causal read (`wsrep_sync_wait`).
 type FinishedRead = (Instant, Result<(), SqlProbe>);
 
 #[derive(Debug)]

@@ -23,7 +23,7 @@ use crate::http::responses::error_response;
 const PROXY_STATUS_HEADER: &str = "x-galera-proxy";
 /// Health check header that authenticates a proxy, since the health route itself needs no credentials.
 const PROXY_KEY_HEADER: &str = "x-galera-proxy-key";
-/// A proxy is forgotten if it sends no health check for this long.
+/// Time without a health check after which the agent drops a proxy's status.
 const PROXY_EXPIRY: Duration = Duration::from_secs(5);
 const MAX_TRACKED_PROXIES: usize = 64;
 
@@ -59,8 +59,8 @@ impl ProxyStatusAndDrainTracker {
         before != requests.is_empty()
     }
 
-    /// Returns the known proxy statuses, updated with the one in `headers`. That one counts even in the first health
-    /// check after the agent starts.
+    /// Returns the known proxy statuses, updated with the one that an authenticated proxy sent in `headers`. That
+    /// status counts even in the first health check after the agent starts.
     pub(super) fn proxy_statuses_with(
         &self,
         headers: &HeaderMap,

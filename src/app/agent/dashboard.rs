@@ -39,7 +39,7 @@ struct Dashboard<'a> {
     backups: Vec<DashboardBackup<'a>>,
     events: Vec<DashboardEvent<'a>>,
     forecast: Option<ForecastText>,
-    /// Opt-in, because each reload makes a screen reader start over.
+    /// Whether the dashboard refreshes itself. Opt-in, because each reload makes a screen reader start over.
     auto_refresh: bool,
 }
 
@@ -72,7 +72,7 @@ impl<'a> Dashboard<'a> {
         self.overview.members.iter().filter(|member| member.healthy).count()
     }
 
-    /// Returns the client connections of all members, or `None` if no member reports a number.
+    /// Returns the total number of client connections on all members, or `None` if no member reports a number.
     fn connection_count(&self) -> Option<u64> {
         self.overview.members.iter().filter_map(|member| member.connections).reduce(u64::saturating_add)
     }

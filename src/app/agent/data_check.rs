@@ -19,11 +19,11 @@ use tokio::time::timeout;
 use super::server::{AgentState, JsonBody};
 use crate::http::responses::{error_response, json_response};
 
-/// A request can contain 250 keys of 3 KiB, in hexadecimal.
+/// Maximum body size of a data check request, which can contain 250 keys of 3 KiB, in hexadecimal.
 const MAX_BODY_BYTES: usize = 2 * 1024 * 1024;
-/// Listing many thousands of tables takes longer than the agent's usual request timeout.
+/// Timeout for a data check request. Listing many thousands of tables takes longer than the agent's usual timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(105);
-/// Leaves most of the agent's blocking threads to the other routes.
+/// Limits concurrent data check requests, to leave most of the agent's blocking threads to the other routes.
 static WORKER_SLOTS: Semaphore = Semaphore::const_new(6);
 
 pub(super) fn routes() -> Router<Arc<AgentState>> {

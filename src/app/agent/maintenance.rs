@@ -30,7 +30,7 @@ const PEER_POLL_INTERVAL: Duration = Duration::from_secs(4);
 /// Interval between `maintenance.expired` warnings while an expired maintenance is still on.
 const EXPIRY_REMINDER_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The only writer of this member's maintenance records.
+/// Updates this member's maintenance records from operator requests, peers and expiry. Nothing else writes them.
 #[derive(Debug)]
 pub(super) struct MaintenanceManager {
     config: MemberConfig,
@@ -41,9 +41,9 @@ pub(super) struct MaintenanceManager {
 
 /// The reason why an operator's update of the maintenance records was rejected.
 enum MaintenanceUpdateError {
-    /// A record failed validation.
+    /// A maintenance record in the operator's update failed validation.
     Invalid(String),
-    /// A newer record exists, or the stored records are unreadable.
+    /// The update was refused because a newer maintenance record exists, or the stored records are unreadable.
     Refused(String),
     WriteFailed(anyhow::Error),
 }

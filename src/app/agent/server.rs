@@ -58,7 +58,7 @@ use crate::http::tls::TlsOrPlaintextAcceptor;
 
 /// Maximum interval between observations. A request can trigger one sooner.
 const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
-/// An observation older than this is treated as missing.
+/// Maximum age of the local member's observation. An older one is treated as missing.
 const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(11);
 /// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
 const FRESH_OBSERVATION_TIMEOUT: Duration = Duration::from_millis(2500);

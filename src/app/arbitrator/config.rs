@@ -23,11 +23,11 @@ pub struct ArbitratorConfig {
     pub agents: AgentClientConfig,
     /// Listen address of the arbitrator's status API.
     pub listen: ListenAddress,
-    /// If set, the status API uses HTTPS.
+    /// TLS settings for the arbitrator's status API; `None` means plain HTTP.
     #[serde(default)]
     pub tls: Option<ListenTls>,
     pub garbd: GarbdConfig,
-    /// Holds the PID file and the lock file, and is garbd's working directory.
+    /// Directory for the arbitrator's PID file and lock file. Also garbd's working directory.
     pub run_dir: PathBuf,
     pub log_dir: PathBuf,
     /// Files with secrets, which only `user` may read.

@@ -17,7 +17,8 @@ use super::ctl;
 use crate::shell_help::write_man_pages_and_completions;
 
 const CTL_PATH: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl";
-/// Loads the completions without the bash-completion package. Every login shell reads this file, so it is POSIX sh.
+/// The `/etc/profile.d` script that loads the `galera-ctl` completions without the bash-completion package. Every login
+/// shell reads this file, so it is POSIX sh.
 const PROFILE_SCRIPT: &str = r#"# Written by the pre-start script of the mariadb-galera release.
 if [ -n "${BASH_VERSION:-}" ] && [ -r /var/vcap/packages/mariadb-galera/share/bash-completion/completions/galera-ctl.bash ]; then
   . /var/vcap/packages/mariadb-galera/share/bash-completion/completions/galera-ctl.bash
@@ -58,8 +59,8 @@ fn visible_ctl_command() -> Command {
         .subcommands(full.get_subcommands().filter(|command| !command.is_hide_set()).cloned())
 }
 
-/// Creates the link and the profile script. Idempotent, and safe when the `pre-start` scripts of several jobs run at
-/// once. Never replaces another file called `galera-ctl`.
+/// Links `galera-ctl` into `bin_dir` and writes the profile script that loads its completions. Idempotent, and safe
+/// when the `pre-start` scripts of several jobs run at once. Never replaces another file called `galera-ctl`.
 fn add_to_path(bin_dir: &Path, profile_dir: &Path) -> Result<()> {
     ensure_only_root_can_write(bin_dir)?;
     let link = bin_dir.join("galera-ctl");

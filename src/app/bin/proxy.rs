@@ -122,7 +122,8 @@ fn stop(config: &ProxyConfig, daemon: &Daemon) -> Result<ProgramExit> {
     }
 }
 
-/// Stops the proxy at once, also in a drain: the times that clients get to disconnect are in the configuration.
+/// Stops `galera-proxy` and HAProxy when the configuration cannot be loaded. Even a drain stops them at once, because
+/// the drain timeouts are in that configuration.
 fn stop_unconfigured(arguments: &Args, job: &UnconfiguredJob) -> Result<ProgramExit> {
     job.stop_daemon("galera-proxy", STOP_TIMEOUT)?;
     if let Some(master) = find_top_level_process("haproxy", &job.config_file("haproxy.cfg")) {

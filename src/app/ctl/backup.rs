@@ -11,7 +11,7 @@ use tooling::backup_args::{BackupCommand, BackupSourceArgs};
 
 use super::vm_checks;
 
-/// Runs `galera-backup` with the backup job's configuration.
+/// Path of the script that runs `galera-backup` with the backup job's configuration.
 const BACKUP_SCRIPT: &str = "/var/vcap/jobs/backup/bin/run";
 
 /// Arguments of `galera-ctl backup`.

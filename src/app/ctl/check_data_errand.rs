@@ -9,7 +9,7 @@ use host::config::{self, Config, MemberConfig};
 use protocol::exit_codes::ProgramExit;
 use serde::Deserialize;
 
-/// Contents of `check-data.yml`.
+/// Settings of the check-data errand, read from `check-data.yml`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ErrandConfig {
@@ -19,7 +19,7 @@ struct ErrandConfig {
 }
 
 impl Config for ErrandConfig {
-    /// `galera-ctl check-data` validates the names.
+    /// Accepts any settings, because `galera-ctl check-data` validates the database and table names.
     fn validation_error(&self) -> Option<String> {
         None
     }

@@ -19,8 +19,8 @@ pub struct SqlArgs {
 }
 
 impl SqlArgs {
-    /// Replaces this process with the client, and so returns only errors. The caller must have dropped root privileges,
-    /// because the MariaDB user controls the socket.
+    /// Replaces this process with the `mariadb` client, and so returns only errors. The caller must have dropped root
+    /// privileges, because the MariaDB user controls the socket.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         let server = &config.mariadb;
         let client = server.install_program.with_file_name("mariadb");

@@ -26,7 +26,8 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
     next.run(request).await
 }
 
-/// Middleware for a connection that lacks a required client certificate. The status page still requires the password.
+/// Middleware that rejects every route except the status page, for a connection that lacks a required client
+/// certificate. The status page still requires the password.
 pub(super) async fn allow_only_status_page(request: Request, next: Next) -> Response {
     if request.uri().path() == STATUS_PAGE {
         return next.run(request).await;

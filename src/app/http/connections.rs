@@ -86,7 +86,7 @@ struct ConnectionTable {
 struct ConnectionSlot {
     source: IpAddr,
     auth: ConnectionAuth,
-    /// Aborts the connection's task to free its slot. `None` until that task is spawned.
+    /// Handle that aborts the connection's task to free its slot. `None` until that task is spawned.
     task: Option<AbortHandle>,
 }
 

@@ -12,7 +12,7 @@ use subtle::ConstantTimeEq;
 pub struct BasicAuthCredentials(Vec<String>);
 
 impl BasicAuthCredentials {
-    /// Accepts `username` with `password`, and also with `previous` during a password rotation.
+    /// Builds credentials that accept `username` with `password`, and also with `previous` during a password rotation.
     pub fn new(username: &str, password: &Secret, previous: Option<&Secret>) -> BasicAuthCredentials {
         let accepted = [Some(password), previous].into_iter().flatten();
         BasicAuthCredentials(accepted.map(|password| format!("{username}:{}", password.reveal())).collect())

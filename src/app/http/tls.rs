@@ -22,7 +22,7 @@ pub struct TlsOrPlaintextAcceptor {
 pub(crate) enum AcceptedStream<S> {
     Plain(S),
     Tls(Box<TlsStream<S>>),
-    /// The client presented no certificate although one is required. It may only request the status page.
+    /// A TLS connection whose client did not present the required certificate. It may only request the status page.
     TlsWithoutCertificate(Box<TlsStream<S>>),
 }
 

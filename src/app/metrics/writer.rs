@@ -6,18 +6,18 @@ use std::fmt::Write as _;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 
-/// The definition of a metric.
+/// The definition of a Prometheus metric: its name, type, labels and HELP text.
 #[derive(Debug, Clone, Copy)]
 pub struct Metric {
     pub name: &'static str,
-    /// `gauge`, `counter` or `untyped`, as written in a `# TYPE` line.
+    /// The Prometheus metric type: `gauge`, `counter` or `untyped`, as written in a `# TYPE` line.
     pub kind: &'static str,
     /// Names of the labels that this metric has in addition to the [`IdentityLabels`].
     pub labels: &'static [&'static str],
     pub help: &'static str,
 }
 
-/// The labels that every sample carries.
+/// The Prometheus labels that identify the exporting instance. Every sample carries them.
 #[derive(Debug, Clone, Copy)]
 pub struct IdentityLabels<'a> {
     /// Name of the BOSH deployment. It distinguishes clusters that keep the default cluster name.

@@ -15,8 +15,9 @@ pub enum CatchUpOutcome {
     ServerStopped,
 }
 
-/// Runs the check through HAProxy's relay for the member, which resolves its address and adds TLS. Fails if the member
-/// is behind, unhealthy or unreachable.
+/// Asks a member's agent whether its server has applied every commit acknowledged so far. The request goes through
+/// HAProxy's relay for the member, which resolves its address and adds TLS. Fails if the member is behind, unhealthy or
+/// unreachable.
 pub fn check_caught_up(config: &ProxyConfig, member: &BackendMember) -> Result<CatchUpOutcome> {
     install_crypto_provider();
     let relay = config.run_dir.join(format!("agent-{}.sock", member.server_id));

@@ -17,10 +17,10 @@ pub struct ProxyConfig {
     pub haproxy_config: PathBuf,
     /// Unix user that `galera-proxy` and HAProxy run as.
     pub user: String,
-    /// Holds the PID file, the lock file and HAProxy's admin socket.
+    /// Directory for the proxy's PID file, its lock file and HAProxy's admin socket.
     pub run_dir: PathBuf,
     pub log_dir: PathBuf,
-    /// Holds the writer map and the peer ACL file.
+    /// Directory for the files that HAProxy reads at startup: the writer map and the peer ACL file.
     pub data_dir: PathBuf,
     /// Files with secrets, which only `user` may read.
     pub private_files: Vec<PathBuf>,

@@ -84,7 +84,7 @@ pub fn fetch_snapshot(config: &ProxyConfig) -> Result<HaproxySnapshot> {
     Ok(parse_haproxy_state(tables, statistics))
 }
 
-/// Sends commands that print nothing if they succeed.
+/// Sends commands to HAProxy's admin socket, and fails if one prints anything. They must be silent on success.
 pub fn apply_commands(config: &ProxyConfig, commands: &[String]) -> Result<()> {
     commands.iter().try_for_each(|command| {
         let response = send_command(config, command)?;

@@ -17,7 +17,8 @@ const HOLD_SERVER: &str = "hold";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
     Open(u32),
-    /// The client connects on its first retry. If it has just left the old writer, `galera-proxy` notices in time.
+    /// A new client reaches this writer only on its first retry. If the client has just left the old writer,
+    /// `galera-proxy` notices in time.
     Delayed(u32),
     Held,
 }
@@ -98,7 +99,7 @@ impl HaproxySnapshot {
         self.members().find(|s| Some(s.server_id) == server_id)
     }
 
-    /// Counts the sessions of the writer port on all other members.
+    /// Counts the sessions of the writer port on all members except `server_id`.
     pub fn sessions_except_on(&self, server_id: Option<u32>) -> u32 {
         let others = self.servers.iter().filter(|s| s.backend == "mariadb" && Some(s.server_id) != server_id);
         others.map(|s| s.session_count).fold(0, u32::saturating_add)

@@ -122,7 +122,7 @@ pub fn wait_for_startup(config: &ProxyConfig) -> Result<String> {
 
 /// Returns whether this proxy has a healthy member to send clients to.
 pub fn has_healthy_member(config: &ProxyConfig) -> bool {
-    /// Must match the health page in `haproxy.cfg`.
+    /// Body of the proxy's health page if a member is healthy. Must match `haproxy.cfg`.
     const HEALTHY_BODY: &str = "ok";
     fetch_health_page(config.health_port).is_some_and(|body| body.trim() == HEALTHY_BODY)
 }

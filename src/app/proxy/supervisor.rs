@@ -147,7 +147,7 @@ struct HaproxyMonitor<'a> {
     selector: WriterSelector,
     /// The member that clients were last admitted to.
     admitted_writer: Option<u32>,
-    /// Set until `admitted_writer` has been persisted.
+    /// Time from which the next attempt to persist `admitted_writer` is due; `None` once it is persisted.
     save_due_at: Option<Instant>,
     /// Server IDs of the members whose last catch-up check failed.
     failing_checks: BTreeSet<u32>,

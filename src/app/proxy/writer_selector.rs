@@ -15,10 +15,11 @@ use super::haproxy_state::{Admission, HaproxySnapshot};
 /// Time for which a draining writer keeps getting clients. The other proxies must notice the drain, and in a rolling
 /// deploy the previously updated member must pass its health checks. Otherwise the writer would move once per member.
 const SWITCHOVER_DELAY: Duration = Duration::from_millis(1500);
-/// Time by which a member must be ahead of the first candidate to be chosen instead. The preference makes concurrent
-/// elections on several proxies agree.
+/// Time by which a member must pass its catch-up check before the preferred candidate to become the writer instead. The
+/// preference makes concurrent elections on several proxies agree.
 const REQUIRED_LEAD: Duration = Duration::from_millis(500);
-/// Replaces [`REQUIRED_LEAD`] in the first election, where no client has been interrupted.
+/// Lead that a member needs over the preferred candidate to win the first writer election. Replaces [`REQUIRED_LEAD`]
+/// there, because no client has been interrupted.
 const INITIAL_REQUIRED_LEAD: Duration = Duration::from_secs(2);
 const RECHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -26,7 +27,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoutingDecision {
     pub admission: Admission,
-    /// The member to store in the stick table.
+    /// The newly elected writer, to be stored in HAProxy's stick table.
     pub elected: Option<u32>,
     /// The members on which to start a catch-up check.
     pub checks: Vec<u32>,
@@ -45,7 +46,7 @@ pub struct WriterSelector {
     writer: Option<u32>,
     /// Number of sessions on members other than the writer.
     sessions_elsewhere: u32,
-    /// Set while the writer must pass a check that starts at or after this time.
+    /// Time at or after which a catch-up check must start to confirm the writer; `None` once the writer is confirmed.
     unconfirmed_since: Option<Duration>,
     draining_since: Option<Duration>,
     election_since: Option<Duration>,
@@ -53,7 +54,7 @@ pub struct WriterSelector {
 }
 
 impl WriterSelector {
-    /// `saved_writer` is the member that clients were last admitted to.
+    /// Creates a selector whose initial writer is `saved_writer`, the member that clients were last admitted to.
     pub fn new(saved_writer: Option<u32>) -> WriterSelector {
         WriterSelector { writer: saved_writer, ..WriterSelector::default() }
     }
@@ -134,7 +135,8 @@ impl WriterSelector {
         }
     }
 
-    /// Returns when `member` passed a check that started at or after `since`. Otherwise adds it to `checks` if one is due.
+    /// Returns the time at which `member` passed a catch-up check that started at or after `since`. If it has not, adds
+    /// the member to `checks` when a check is due.
     fn require_check(
         &mut self,
         member: u32,

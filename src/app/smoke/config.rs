@@ -21,7 +21,7 @@ pub struct SmokeConfig {
     pub password: Secret,
     /// Database reserved for the smoke test.
     pub database: String,
-    /// Set if the members accept TLS connections.
+    /// TLS settings for the smoke test's SQL connections. Set if the members accept TLS.
     #[serde(default)]
     pub tls: Option<SmokeTlsConfig>,
     /// Timeout for connecting, and for each read or write on the connection.

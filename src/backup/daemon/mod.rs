@@ -57,7 +57,7 @@ struct BackupDaemonState {
     authentication_failure: Option<BackupTaskFailure>,
     is_writer: bool,
     archive_state: BinlogArchiveState,
-    /// All transactions committed before this instant have been archived.
+    /// The instant before which all committed transactions have been archived.
     archived_until: Option<Instant>,
     /// Scheduled tasks that failed, each with the earliest time of its next attempt.
     backoff_until: Vec<(BackupTask, Instant)>,

@@ -3,7 +3,8 @@
 
 use operations::backup::binlog_chain::BinlogSegment;
 
-/// An object store returns this many keys per request. The daemon spends about one request per poll on segments.
+/// Number of segments that the daemon lists per poll, on average. An object store returns this many keys per request,
+/// so segments cost about one request per poll.
 const SEGMENTS_PER_POLL: usize = 1000;
 /// Maximum number of polls between two listings, which limits how long a deleted segment goes unnoticed.
 const MAX_POLLS_PER_LISTING: usize = 30;

@@ -55,7 +55,8 @@ pub(crate) fn render_target_transactions(
     lines.join("\n")
 }
 
-/// Warns about `tables`, which are in the form of `BackupManifest::non_innodb_tables`. Returns `None` if there are none.
+/// Formats the warning that non-InnoDB `tables` may lack rows; `None` if there are no tables. The names are in the form
+/// of `BackupManifest::non_innodb_tables`.
 pub(crate) fn format_non_innodb_warning(tables: &[String]) -> Option<String> {
     let unique: BTreeSet<String> = tables.iter().cloned().collect();
     (!unique.is_empty()).then(|| {
@@ -66,8 +67,8 @@ pub(crate) fn format_non_innodb_warning(tables: &[String]) -> Option<String> {
     })
 }
 
-/// Puts the most dangerous explanation before `problem`, which describes files that fail authentication. After the loss
-/// of all disks and of the key, nothing else shows that the cluster is empty.
+/// Formats the warning about files that fail authentication, which `problem` describes. The most dangerous explanation
+/// comes first: after the loss of all disks and of the key, nothing else shows that the cluster is empty.
 pub(crate) fn format_authentication_warning(problem: &str) -> String {
     format!(
         "the authentication key may have changed, and if all disks were lost, this cluster may be EMPTY. Do not delete \

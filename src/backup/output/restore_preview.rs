@@ -27,9 +27,9 @@ pub struct RestorePreview<'a> {
     pub backup: &'a StoredBackup,
     pub target: RecoveryTarget,
     pub replay: &'a ReplayPlan,
-    /// The window that contains the backup.
+    /// The recovery window that contains the backup.
     pub window: Option<&'a RecoveryWindow>,
-    /// A window with the backup's state UUID that ends later than this restore does.
+    /// A recovery window with the backup's state UUID that ends later than this restore does.
     pub further_window: Option<&'a RecoveryWindow>,
     /// Whether the backup was selected automatically although there are backups with other state UUIDs.
     pub ignores_other_state_uuids: bool,

@@ -51,7 +51,7 @@ impl From<RecoveryTarget> for RecoveryRequest {
     }
 }
 
-/// The last transaction that can be reached from a backup.
+/// The last archived transaction that binlog replay can reach from a backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArchiveEnd {
     pub backup: String,
@@ -287,8 +287,8 @@ pub fn segment_spans(segment: &BinlogSegment, id: TransactionId) -> bool {
     TransactionId::from(segment.after) < id && id <= TransactionId::from(segment.last)
 }
 
-/// What one segment has at and around a transaction ID. The ID is unambiguous if all segments that span it have equal
-/// fingerprints.
+/// A fingerprint of one binlog segment's transactions at and around a transaction ID. The ID is unambiguous if all
+/// segments that span it have equal fingerprints.
 ///
 /// Segments from different members can overlap. Members do not always log the same number of transactions without a
 /// seqno between two commits, which shifts IDs such as `1234.2`. After a forced bootstrap, even commits can differ.

@@ -2,8 +2,8 @@
 
 use galera::transaction_id::Gtid;
 
-/// Sequence numbers above this are not continued, because the counter would soon wrap around to 0. Only a client that
-/// sets `wsrep_gtid_seq_no` can reach them.
+/// Highest GTID sequence number from which a restored cluster continues. Above it, the counter would soon wrap around
+/// to 0. Only a client that sets `wsrep_gtid_seq_no` can exceed it.
 const MAX_CONTINUED_SEQUENCE: u64 = u64::MAX - (1 << 40);
 
 /// A summary of the GTIDs from the end of a backup to the recovery target.

@@ -22,7 +22,7 @@ use protocol::types::observation::{Observation, PeerStatus};
 /// The reason why no member can take a backup at the moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoBackupSourceReason {
-    /// Without a primary component, a member's data may differ from what the cluster has committed.
+    /// There is no primary component, so a member's data may differ from what the cluster has committed.
     NoPrimary,
     /// There is more than one primary component.
     SplitBrain,
@@ -218,7 +218,7 @@ pub struct DueTaskInputs<'a> {
     pub server_settings: Option<&'a BTreeMap<String, String>>,
 }
 
-/// A task that the daemon starts.
+/// A backup or verification that is due, for the daemon to start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DueTask {
     Take(BackupTrigger),

@@ -28,7 +28,7 @@ use crate::tool_errors::ensure_tool_succeeded;
 /// The part of a backup to dump.
 pub struct DumpSelection<'a> {
     pub database: &'a str,
-    /// Empty for the whole database, including its routines and events.
+    /// The tables to dump; empty for the whole database, including its routines and events.
     pub tables: &'a [String],
     /// Whether to include the old row versions of system-versioned tables.
     pub with_history: bool,
@@ -92,6 +92,7 @@ fn reserve_stdout() -> Result<File> {
     Ok(output.into())
 }
 
+/// Prints a message that says whether the dump includes the history of the selected system-versioned tables, if any.
 /// History is not dumped by default, because `secure_timestamp`, which `binlog.gtid_mode` sets, keeps the owner of a
 /// database from loading it.
 fn warn_about_versioned_tables(server: &mut ScratchServer, selection: &DumpSelection) -> Result<()> {

@@ -6,7 +6,8 @@
 
 use std::io::{self, BufRead, Read, Write};
 
-/// A line is inspected only up to this length, which exceeds any statement header. A line with rows can have 1 GiB.
+/// Maximum number of bytes inspected at the start of a dump line. It exceeds any statement header; a line with rows can
+/// have 1 GiB.
 const MAX_HEADER_BYTES: u64 = 4096;
 /// Starts of the lines that define a trigger, an event or a view.
 const DEFINITION_PREFIXES: [&[u8]; 4] = [
@@ -16,7 +17,8 @@ const DEFINITION_PREFIXES: [&[u8]; 4] = [
     // A view whose definer is a role.
     b"/*!50001 CREATE ALGORITHM=",
 ];
-/// Start of a routine. The body of a routine can have such lines too, so it counts only after [`DELIMITER_LINE`].
+/// Start of the dump line that defines a stored routine. A routine's body can have such lines too, so it counts only
+/// after [`DELIMITER_LINE`].
 const ROUTINE_PREFIX: &[u8] = b"CREATE DEFINER=";
 const DELIMITER_LINE: &[u8] = b"DELIMITER ;;\n";
 const DEFINER_KEYWORD: &[u8] = b"DEFINER=";

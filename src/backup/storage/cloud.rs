@@ -27,7 +27,7 @@ const TARGET_PART_COUNT: u64 = 7000;
 /// Maximum number of parts that are uploaded concurrently, and therefore held in memory.
 const MAX_PARTS_IN_FLIGHT: usize = 3;
 
-/// One deployment's folder in a bucket.
+/// Backup storage in one deployment's folder of an S3, Azure or Google Cloud Storage bucket.
 #[derive(Debug, Clone)]
 pub struct CloudStorage {
     bucket: Bucket,

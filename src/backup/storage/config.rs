@@ -55,9 +55,9 @@ pub struct S3Config {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AddressingStyle {
-    /// `https://HOST/BUCKET/KEY`
+    /// The bucket is in the URL's path: `https://HOST/BUCKET/KEY`.
     Path,
-    /// `https://BUCKET.HOST/KEY`
+    /// The bucket is in the host name: `https://BUCKET.HOST/KEY`.
     Virtual,
 }
 
@@ -71,7 +71,7 @@ pub struct AzureConfig {
     pub prefix: String,
     /// URL of the account's Blob service; `None` for Azure's public cloud.
     pub endpoint: Option<String>,
-    /// If `None`, credentials come from the VM's managed identity.
+    /// Access key of the Azure storage account. If `None`, credentials come from the VM's managed identity.
     pub account_key: Option<Secret>,
     /// CA certificates in PEM format, trusted in addition to the system's.
     pub ca: Option<String>,

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::TableName;
 
-/// Runs one read for a data check.
+/// Agent route that runs one read for a data check.
 pub const READ_ROUTE: &str = "/v1/data-check/read";
-/// Stores results of a data check.
+/// Agent route that stores the results of a data check on the member.
 pub const RESULT_ROUTE: &str = "/v1/data-check/result";
 
 /// Maximum number of rows in the response to [`ChunkQuery::RowsInBuckets`].
@@ -44,7 +44,7 @@ pub enum Read {
     DescribeTable {
         table: TableName,
     },
-    /// Fails if the table no longer has the layout with this digest.
+    /// Runs a query on one chunk of a table. Fails if the table no longer has the layout with this digest.
     Chunk {
         table: TableName,
         layout_digest: String,
@@ -70,11 +70,11 @@ pub enum ChunkQuery {
         after: Option<Key>,
         rows: u64,
     },
-    /// Sums up the range in one bucket.
+    /// Computes one checksum for all rows in the range, and returns it as a single bucket.
     Checksum {
         range: KeyRange,
     },
-    /// Sums up the range in buckets, to which rows are assigned by the hash of their key.
+    /// Computes a checksum for each bucket of the range. Rows are assigned to buckets by the hash of their key.
     Buckets {
         range: KeyRange,
     },
@@ -95,9 +95,9 @@ pub struct ReadResponse {
     pub is_lagging: bool,
     pub tables: Vec<ListedTable>,
     pub known_differences: Vec<Difference>,
-    /// `None` if the table does not exist.
+    /// The table's layout digest and key columns; `None` if the table does not exist.
     pub description: Option<TableDescription>,
-    /// `None` if the table ends before the boundary.
+    /// The key at which the requested chunk ends; `None` if the table ends before the boundary.
     pub boundary: Option<Key>,
     pub buckets: Vec<(u64, Checksum)>,
     pub row_hashes: Vec<(Key, u64)>,
@@ -116,7 +116,7 @@ pub struct ListedTable {
 pub struct TableDescription {
     /// A hash of the columns and the key.
     pub layout_digest: String,
-    /// Empty if the table has no usable key.
+    /// The name and type of each key column. Empty if the table has no usable key.
     pub key_columns: Vec<(String, KeyType)>,
 }
 

@@ -17,7 +17,7 @@ use super::session::{CheckSession, Participants, sleep_with_jitter};
 /// Number of differing rows at which the comparison of a table stops.
 const MAX_DIFFERING_ROWS: usize = 1000;
 const KEYS_PER_REQUEST: usize = 250;
-/// A table whose scan takes longer than this gets fewer confirmation rounds, because each round is a full scan.
+/// Scan duration above which a table gets fewer confirmation rounds, because each round is a full scan.
 const LONG_SCAN: Duration = Duration::from_secs(30);
 const LONG_SCAN_STABLE_ROUNDS: u32 = 5;
 const SCAN_STEP_ROWS: u64 = 100_000;
@@ -25,7 +25,7 @@ const SCAN_STEP_ROWS: u64 = 100_000;
 /// Items that the members disagree on, each with one value for each member.
 type Mismatches<K, V> = BTreeMap<K, Vec<V>>;
 
-/// Compares the table. An error means that the comparison is incomplete.
+/// Compares a table's layout and rows across the members. An error means that the comparison is incomplete.
 pub(super) fn compare_table(session: &mut CheckSession, table: &TableName) -> Result<TableOutcome> {
     let describe = || -> Result<Vec<_>> {
         let responses = session.participants.read_all(&Read::DescribeTable { table: table.clone() })?;

@@ -14,7 +14,7 @@ pub(super) const STABLE_ROUNDS: u32 = 10;
 pub(super) enum ConfirmationVerdict {
     Equal,
     Different,
-    /// Another round is needed.
+    /// The mismatch is neither confirmed nor cleared yet, so another round is needed.
     Pending,
     /// The members neither agreed nor kept their values.
     Unsettled,
@@ -52,8 +52,9 @@ impl<T: PartialEq> Suspect<T> {
         }
     }
 
-    /// Like [`Self::on_round`], for one row. A row that has changed on every member counts as equal, because a write
-    /// set replaces the whole row. A busy row may never be read with the same value everywhere.
+    /// Records another round of reads of one row, and returns the verdict. Unlike in [`Self::on_round`], a row that has
+    /// changed on every member counts as equal, because a write set replaces the whole row. A busy row may never be
+    /// read with the same value everywhere.
     pub fn on_row_round(&mut self, values: Vec<T>) -> ConfirmationVerdict {
         let verdict = self.on_round(values, STABLE_ROUNDS);
         if self.has_changed.iter().all(|has_changed| *has_changed) { ConfirmationVerdict::Equal } else { verdict }

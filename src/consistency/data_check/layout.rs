@@ -38,8 +38,8 @@ pub(super) struct TableLayout {
 }
 
 impl TableColumn {
-    /// Returns `None` for a column that cannot bound a chunk. MariaDB cannot use an index for an inequality on `ENUM`
-    /// or `SET`, and the text of a `FLOAT` is not exact.
+    /// Returns the column's type as part of a key; `None` if it cannot bound a chunk. MariaDB cannot use an index for
+    /// an inequality on `ENUM` or `SET`, and the text of a `FLOAT` is not exact.
     pub fn key_type(&self) -> Option<KeyType> {
         match self.data_type.as_str() {
             _ if self.is_nullable => None,
@@ -51,9 +51,9 @@ impl TableColumn {
         }
     }
 
-    /// Returns an expression that yields a number, or `N` for NULL. Hashing each value separately means that no value
-    /// can contain the separator, that character sets need no conversion, and that the row stays below
-    /// `max_allowed_packet`, above which `CONCAT_WS` returns NULL.
+    /// Builds the SQL expression for this column's part of the row hash: a number, or `N` for NULL. Hashing each value
+    /// separately means that no value can contain the separator, that character sets need no conversion, and that the
+    /// row stays below `max_allowed_packet`, above which `CONCAT_WS` returns NULL.
     fn hash_input(&self) -> String {
         let name = quote_identifier(&self.name);
         let number = match self.data_type.as_str() {
@@ -108,7 +108,8 @@ impl ChunkIndex {
             .collect()
     }
 
-    /// Compares the key column by column, because MariaDB cannot use an index for `(a, b) > (1, 2)`.
+    /// Builds the SQL condition that compares a row's key with `key`. It compares column by column, because MariaDB
+    /// cannot use an index for `(a, b) > (1, 2)`.
     fn compare(&self, key: &Key, operator: &str, last_operator: &str) -> Result<String> {
         Ok(self.literals(key)?.iter().rev().fold(String::new(), |rest, (name, value)| match rest.as_str() {
             "" => format!("{name} {last_operator} {value}"),

@@ -40,7 +40,8 @@ pub use self::table_name::TableName;
 pub const DEFAULT_ROWS_PER_SECOND: u64 = 10_000;
 
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
-/// Other engines keep their rows in memory, in other tables or on other servers.
+/// The storage engines whose tables are compared. Others keep their rows in memory, in other tables or on other
+/// servers.
 const COMPARED_ENGINES: [&str; 3] = ["InnoDB", "MyISAM", "Aria"];
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -49,9 +50,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub struct CheckOptions {
     pub databases: Vec<String>,
     pub tables: Vec<TableName>,
-    /// `None` means unlimited.
+    /// The rate limit for reading rows; `None` means unlimited.
     pub rows_per_second: Option<NonZeroU64>,
-    /// Leaves `last_data_check` unchanged, and accepts tables that no longer exist.
+    /// Whether this is a recheck of tables that are known to differ. A recheck leaves `last_data_check` unchanged, and
+    /// accepts tables that no longer exist.
     pub is_recheck: bool,
 }
 

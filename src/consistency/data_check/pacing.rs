@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-/// Small, because the size of the rows is not known yet.
+/// Number of rows in a table's first chunk. It is small, because the size of the rows is not known yet.
 pub(super) const FIRST_CHUNK_ROWS: u64 = 200;
 const MAX_CHUNK_ROWS: u64 = 200_000;
 const TARGET_CHUNK_TIME: Duration = Duration::from_millis(100);

@@ -15,18 +15,20 @@ use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, keyless_scan};
 use crate::store::ConsistencyStore;
 use crate::table_lock::lock_base_table;
 
-/// Longer than the `max_statement_time` of a chunk.
+/// Timeout of the SQL connection for an ordinary read. It is longer than the `max_statement_time` of a chunk.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
-/// Listing the tables opens each of them.
+/// Timeout of the SQL connection for listing the tables. It is long, because the server opens each table.
 const LIST_TIMEOUT: Duration = Duration::from_secs(100);
 /// Length of the receive queue, in write sets, above which a member counts as lagging.
 const MAX_RECEIVE_QUEUE: u64 = 100;
-/// Overrides every server setting that could change a hash, cut a result short or make a read take row locks.
+/// The `SET` statement that prepares a session for data check reads. It overrides every server setting that could
+/// change a hash, cut a result short or make a read take row locks.
 const SESSION_SETTINGS: &str = "SET NAMES utf8mb4, SESSION wsrep_sync_wait = 1, max_statement_time = 6, \
     lock_wait_timeout = 5, time_zone = '+00:00', sql_mode = '', tx_isolation = 'REPEATABLE-READ', \
     sql_select_limit = 18446744073709551615, sql_big_selects = 1, system_versioning_asof = DEFAULT";
 
-/// Runs one read. Blocks for at most a few seconds, except when it lists the tables.
+/// Runs one read of a data check on the local server. Blocks for at most a few seconds, except when it lists the
+/// tables.
 pub fn run_read(server: &MariaDbConfig, store: &ConsistencyStore, read: &Read) -> Result<ReadResponse> {
     run_read_with_raw_errors(server, store, read)
         .map_err(|error| error.downcast().map_or_else(|e| e, to_readable_error))
@@ -114,7 +116,8 @@ fn list_tables(connection: &mut Conn) -> mysql::Result<Vec<ListedTable>> {
     })
 }
 
-/// Returns `None` if there is no such table. A view or a sequence is not a table.
+/// Reads a table's columns and key from `information_schema`. Returns `None` if there is no such table. A view or a
+/// sequence is not a table.
 fn query_layout(connection: &mut Conn, name: &TableName) -> Result<Option<TableLayout>> {
     // The mysql database contains password hashes.
     ensure!(!SYSTEM_DATABASES.contains(&name.database.to_lowercase().as_str()), "system databases are not compared");

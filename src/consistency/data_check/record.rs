@@ -16,7 +16,8 @@ pub(super) fn table_with_differing_rows(difference: &Difference) -> Option<Table
     TableName::from_object(&difference.object).filter(|_| difference.kind == DifferenceKind::Rows)
 }
 
-/// Updates the record. `members` are the names of the deployment's current members.
+/// Applies a data check's table comparison and summary to the member's record. `members` are the names of the
+/// deployment's current members.
 pub fn apply_result(record: &mut ConsistencyRecord, result: ResultBody, members: &[String], now: Timestamp) {
     if let Some(comparison) = result.comparison {
         apply_comparison(&mut record.differences, comparison, members, now);

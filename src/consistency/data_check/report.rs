@@ -33,14 +33,14 @@ pub struct CheckReport {
     /// Members that were compared, but did not store the result.
     pub store_failures: Vec<MemberFailure>,
     pub tables: Vec<TableReport>,
-    /// The differences that the agents' continuous comparison has found. They are listed regardless of the scope.
+    /// The definition differences that the agents' continuous comparison has found, regardless of the check's scope.
     pub definition_differences: Vec<Difference>,
 }
 
 #[derive(Debug, Clone, Serialize)]
 pub struct MemberFailure {
     pub member: String,
-    /// Starts with the member's name.
+    /// The error message, which starts with the member's name.
     pub reason: String,
 }
 
@@ -59,8 +59,8 @@ pub enum TableOutcome {
     Identical,
     RowsDiffer {
         groups: Vec<Vec<String>>,
-        /// Stored with the difference. It contains key values only if they are integers, because other keys can be
-        /// secrets, such as session tokens.
+        /// A summary of the differing rows, which is stored with the difference. It contains key values only if they
+        /// are integers, because other keys can be secrets, such as session tokens.
         detail: String,
         /// Keys of some differing rows, for the operator who runs the check.
         sample_keys: Vec<String>,
@@ -111,7 +111,8 @@ impl TableOutcome {
         TableOutcome::RowsDiffer { groups, detail, sample_keys: Vec::new() }
     }
 
-    /// `is_partial` means that more rows than `keys` may differ.
+    /// Builds a `RowsDiffer` outcome from the keys of the differing rows. `is_partial` means that more rows than `keys`
+    /// may differ.
     pub(super) fn from_differing_keys(
         groups: Vec<Vec<String>>,
         columns: &[(String, KeyType)],

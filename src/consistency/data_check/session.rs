@@ -40,7 +40,7 @@ impl Participants {
         response.map_err(|error| anyhow!("{}: {}", member.name, error.root_cause()))
     }
 
-    /// Returns the responses in the order of the members. Fails if any member fails.
+    /// Sends a read to all members, and returns the responses in the order of the members. Fails if any member fails.
     pub fn read_all(&self, read: &Read) -> Result<Vec<ReadResponse>> {
         self.on_each(|_, member| self.read_one(member, read)).into_iter().collect()
     }

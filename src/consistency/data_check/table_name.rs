@@ -15,7 +15,7 @@ pub struct TableName {
 }
 
 impl TableName {
-    /// Returns the `object` of a difference in this table.
+    /// Formats the name as `table DB.TABLE`, the form used in the `object` field of a difference.
     pub(super) fn to_object(&self) -> String {
         format!("table {self}")
     }

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 pub struct ObjectVersion {
     /// Digest of the definition; `None` if it could not be read, for example because the table is locked.
     pub digest: Option<String>,
-    /// Changes when DDL rewrites the object, even to an earlier definition. Not comparable between members.
+    /// A change marker that gets a new value when DDL rewrites the object, even to an earlier definition. Not
+    /// comparable between members.
     pub stamp: u64,
 }
 
@@ -39,7 +40,8 @@ fn is_definition_of(difference: &Difference, object: &str) -> bool {
     difference.kind == DifferenceKind::Definition && difference.object == object
 }
 
-/// A known difference is revised only if all its members take part, so that a member that is down clears nothing.
+/// Returns whether a known difference may be revised, which requires that all its members take part. A member that is
+/// down therefore clears nothing.
 fn can_revise(difference: &Difference, members: &ObjectsByMember) -> bool {
     difference.groups.iter().flatten().all(|member| members.contains_key(member))
 }

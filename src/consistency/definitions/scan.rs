@@ -22,7 +22,8 @@ const SYSTEM_DATABASES: [&str; 3] = ["mysql", "sys", "performance_schema"];
 const UNTHROTTLED_READS: usize = 200;
 const ER_NO_SUCH_TABLE: u16 = 1146;
 const ER_NO_SUCH_TABLE_IN_ENGINE: u16 = 1932;
-/// No quorum, lock wait timeout, deadlock, interrupted query and statement timeout. They say nothing about the table.
+/// MariaDB error codes that are temporary and say nothing about the table: no quorum, lock wait timeout, deadlock,
+/// interrupted query and statement timeout.
 const TRANSIENT_ERRORS: [u16; 5] = [1047, 1205, 1213, 1317, 1969];
 /// Lines of view and trigger files that differ after normal replication, or depend on the member's upgrade history.
 const IGNORED_KEYS: [&str; 6] = ["timestamp=", "created=", "mariadb-version=", "create-version=", "source=", "md5="];
@@ -50,7 +51,7 @@ const GRANTEE: &str = "CONCAT('grants of ', QUOTE(User), IF(Host = '', '', CONCA
 const DDL_COUNT_QUERY: &str = "SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS \
     WHERE VARIABLE_NAME RLIKE '^COM_(GRANT|REVOKE|DROP_DB|(CREATE|ALTER|DROP|RENAME)_(USER|ROLE|PROC|FUNC|EVENT|PACK))'";
 
-/// The object that each definition file held when it was last read.
+/// Reads the local member's definitions, and caches the object that each definition file held when it was last read.
 #[derive(Debug, Default)]
 pub(super) struct Scanner {
     files: HashMap<PathBuf, (String, ObjectVersion)>,
@@ -209,7 +210,8 @@ fn remove_auto_increment(statement: &str) -> String {
     format!("{columns}\n) {before}{}", after.trim_start_matches(|c: char| c.is_ascii_digit()))
 }
 
-/// Returns the rows as bytes. A missing table has no rows: an interrupted load of a dump can leave it dropped.
+/// Runs a query on a system table, and returns the rows as bytes. A missing table has no rows: an interrupted load of a
+/// dump can leave it dropped.
 fn query_system_table(sql: &mut Conn, query: &str) -> Result<Vec<Vec<Vec<u8>>>> {
     let to_bytes = |row: Row| (0..row.len()).map(|n| row.get_opt(n).and_then(Result::ok).unwrap_or_default()).collect();
     match sql.query_map(query, to_bytes) {

@@ -21,14 +21,16 @@ use mysql::prelude::Queryable;
 use self::rules::{EventAction, EventRecord, EventStatus, LocalEvent, decide_event_action};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Gives the previous owner time to pause its scheduler, and a member that executed `DISABLE` time to publish it.
+/// Delay before a member claims an event or reports it as unrecorded. It gives the previous owner time to pause its
+/// scheduler, and a member that executed `DISABLE` time to publish it.
 const TAKEOVER_DELAY: Duration = Duration::from_secs(5);
 const RECORDS_TABLE: &str = "mariadb_galera.scheduled_events";
 /// File in the run directory that identifies the `mariadbd` whose scheduler the agent has turned on. If that
 /// scheduler is off, an operator turned it off.
 const STARTED_MARKER: &str = "event-scheduler-started";
 
-/// Database, name and creation time. The time distinguishes an event from a dropped one of the same name.
+/// Identifies a scheduled event by database, name and creation time. The time distinguishes an event from a dropped one
+/// of the same name.
 type EventKey = (String, String, u64);
 
 /// Starts the thread that manages this member's events, unless the `event_scheduler` property is false.
@@ -228,7 +230,7 @@ fn match_name((database, name, _): &EventKey) -> String {
     format!("db = {} AND name = {}", quote_literal(database), quote_literal(name))
 }
 
-/// Reads the records, and creates their table if it is missing.
+/// Reads the replicated event records, and creates their table if it is missing.
 fn read_records(connection: &mut Conn) -> Result<BTreeMap<EventKey, EventRecord>> {
     const ER_NO_SUCH_TABLE: u16 = 1146;
     let mut records = BTreeMap::new();

@@ -5,7 +5,7 @@
 pub enum EventStatus {
     Enabled,
     Disabled,
-    /// What Galera's appliers make of both `ENABLE` and `DISABLE`.
+    /// The event does not run on this member. Galera's appliers set this status for both `ENABLE` and `DISABLE`.
     SlavesideDisabled,
 }
 
@@ -39,7 +39,7 @@ pub enum EventAction {
     ReportUnrecorded,
 }
 
-/// Returns what member `me` must do. `view` names the members of the primary component.
+/// Decides what member `me` must do about one scheduled event. `view` names the members of the primary component.
 pub fn decide_event_action(
     event: LocalEvent,
     record: Option<&EventRecord>,

@@ -153,7 +153,7 @@ pub enum AutomaticAction {
     /// The standard automatic action for this diagnosis code.
     DefaultForCode(ClusterCode),
     Nothing,
-    /// Nothing happens until the BOSH jobs are started.
+    /// No automatic action is possible until the BOSH jobs are started.
     NothingUntilJobsStart,
     /// Writes resume once there is disk space.
     ResumeWithDiskSpace,
@@ -161,9 +161,9 @@ pub enum AutomaticAction {
     RejoinWithDiskSpace,
     /// Members that differ are not repaired, and the writer (named if known) is not moved.
     KeepWriter(Option<String>),
-    /// A running join completes.
+    /// The joining members finish their state transfer and catch up without an operator.
     FinishJoin,
-    /// The health check of these members fails because their writes are blocked, so the proxies fail over.
+    /// The proxies fail over from these members, whose health check fails because their writes are blocked.
     DivertClients(Vec<String>),
     /// A recovery is already running and continues.
     RecoveryInProgress(BootstrapWaitReason),
@@ -249,7 +249,7 @@ impl AutomaticAction {
 /// Reason why the cluster is not recovered automatically.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AutomationBlocker {
-    /// No bootstrap proof holds.
+    /// The bootstrap rules refuse to bootstrap any member, because no bootstrap proof holds.
     BootstrapRefused(BootstrapRefused),
     /// A bootstrap proof holds, but an operator must trigger the bootstrap.
     OperatorDecides(OperatorRequiredReason),
@@ -703,7 +703,7 @@ fn describe_joins(stay: &[String], join: &[String]) -> String {
 
 /// Standard advice text for one cluster diagnosis code.
 struct DefaultAdviceText {
-    /// `None` if nothing happens automatically.
+    /// Description of what the cluster does without an operator; `None` if nothing happens automatically.
     automatic_action: Option<&'static str>,
     first_step: &'static str,
     forbidden_action: &'static str,

@@ -53,7 +53,7 @@ fn conflict_line(observation: &Observation) -> Option<&str> {
     Some(&marker.last_line)
 }
 
-/// Matches if a member of the primary component has deadlocked appliers.
+/// Diagnoses `ApplierDeadlock` if a member of the primary component has deadlocked appliers.
 pub(super) fn check_applier_deadlock(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.primary_component()?;
     let deadlocked: Vec<_> = snapshot.primary_members().filter_map(|(o, _)| Some((o, o.applier_deadlock()?))).collect();

@@ -54,7 +54,8 @@ fn check_unknown_data(snapshot: &ClusterSnapshot, status: &ClusterBackupStatus) 
     }
 }
 
-/// Warns only if all backups are known and a new one could be taken, which needs a primary component.
+/// Warns if there is no recent verified backup. Applies only if all backups are known and a new one could be taken,
+/// which needs a primary component.
 fn check_verified_backup(snapshot: &ClusterSnapshot, status: &ClusterBackupStatus) -> Option<ClusterWarning> {
     if status.has_recent_verified_backup()
         || snapshot.primary_component().is_none()

@@ -25,7 +25,7 @@ pub enum ClusterFinding {
     NilStateUuid,
     ApplierDeadlock {
         members: Vec<String>,
-        /// The waiting statement on the first of `members`.
+        /// The SQL statement that is blocked by the deadlock on the first of `members`.
         statement: String,
     },
     MembersDiffer(MemberDifferences),

@@ -24,7 +24,7 @@ pub(super) struct ClusterRuleMatch {
     /// Advice specific to this situation; `None` selects the standard advice for the code.
     pub(super) advice: Option<OperatorAdvice>,
     pub(super) evidence: Vec<ClusterEvidence>,
-    /// Overrides the default confidence, which depends on how many members are reachable.
+    /// Confidence of this diagnosis; `None` selects the default, which depends on how many members are reachable.
     pub(super) confidence: Option<DiagnosisConfidence>,
 }
 
@@ -87,7 +87,7 @@ pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> ClusterRuleMatc
     })
 }
 
-/// Matches if no agent is reachable. Checked first, because the fault may be on the observer's side.
+/// Diagnoses `NoAgentReachable` and its likely cause. Checked first, because the fault may be on the observer's side.
 fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.observations.is_empty().then_some(())?;
     let zones: BTreeSet<&str> = snapshot.cluster.members.iter().filter_map(|m| m.az.as_deref()).collect();

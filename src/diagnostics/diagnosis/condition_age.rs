@@ -62,7 +62,8 @@ pub(super) fn cluster_condition_age_secs(snapshot: &ClusterSnapshot, code: Clust
 
 /// Returns true if the primary view has been unchanged for long enough that a missing member is not merely delayed.
 pub(super) fn is_primary_view_stable(snapshot: &ClusterSnapshot) -> bool {
-    /// Chosen to exceed Galera's `evs.suspect_timeout`.
+    /// Time without a view change after which the primary view counts as stable. Exceeds Galera's
+    /// `evs.suspect_timeout`.
     const STABLE_VIEW_SECS: u64 = 5;
     snapshot
         .primary_members()

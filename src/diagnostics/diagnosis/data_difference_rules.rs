@@ -19,11 +19,11 @@ use super::warning::ClusterWarning;
 use crate::consistency_summary::{ReportedDifferences, describe_difference};
 use crate::status_page::overview::current_writer;
 
-/// How many differences are known, and how they divide the members.
+/// Summary of the data differences between members: their number, the majority side and missing admin accounts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberDifferences {
     pub count: usize,
-    /// The only side that has more than half of the compared members.
+    /// Members of the side that has more than half of the compared members; `None` if no side has a majority.
     pub majority: Option<Vec<String>>,
     /// Members whose grant tables lack the administrator account.
     pub without_admin_account: Vec<String>,
@@ -59,7 +59,7 @@ fn majority_side(sides: &[Vec<String>]) -> Option<&Vec<String>> {
     sides.iter().find(|side| 2 * side.len() > compared)
 }
 
-/// One direction in which the operator can repair a difference.
+/// A repair of differing data: the member to copy from, and the members whose data is replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RepairDirection {
     pub source: String,
@@ -68,7 +68,7 @@ pub struct RepairDirection {
     pub reason: RepairReason,
 }
 
-/// Why an operator would choose a [`RepairDirection`].
+/// The reason for repairing differing data from a particular source member, as given in a [`RepairDirection`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairReason {
     /// The operator has decided that the listed members have the correct data.
@@ -118,8 +118,9 @@ pub(super) fn check_members_differ(snapshot: &ClusterSnapshot) -> Option<Cluster
     Some(ClusterRuleMatch::new(ClusterFinding::MembersDiffer(differences), Vec::new()).with_advice(advice))
 }
 
-/// Returns one repair per side. The source is not the writer if the side has another member, because an SST slows
-/// its donor. The writer is replaced last, so that its clients move once, and to a repaired member.
+/// Builds one repair step for each side (group of members with equal data) that the operator could keep. The source is
+/// not the writer if the side has another member, because an SST slows its donor. The writer is replaced last, so that
+/// its clients move once, and to a repaired member.
 fn repair_steps(snapshot: &ClusterSnapshot, writer: Option<&String>) -> Vec<OperatorStep> {
     let sides = ReportedDifferences::from_peers(snapshot.peers).sides();
     let keep = |side: &Vec<String>| {
@@ -143,7 +144,7 @@ pub(super) fn account_repair(snapshot: &ClusterSnapshot) -> Option<RepairDirecti
     Some(RepairDirection { source: source.member.name.clone(), replaced, reason: RepairReason::RestoreAccounts })
 }
 
-/// Keeps the differences visible while the cluster has a more urgent diagnosis.
+/// Returns a `MembersDiffer` warning if the members' data differs while the cluster has a more urgent diagnosis.
 pub(super) fn difference_warnings(snapshot: &ClusterSnapshot, code: ClusterCode) -> Vec<ClusterWarning> {
     let differences = MemberDifferences::find(snapshot).filter(|_| code != ClusterCode::MembersDiffer);
     let first = || ReportedDifferences::from_peers(snapshot.peers).listed.first().copied().map(describe_difference);

@@ -30,7 +30,7 @@ pub enum ClusterEvidence {
         /// Number of the member's view (`wsrep_cluster_conf_id`).
         conf_id: u64,
         size: u32,
-        /// `wsrep_incoming_addresses`.
+        /// Client addresses of the members in the view (`wsrep_incoming_addresses`).
         addresses: String,
     },
     /// Position of the member whose `mariadbd` was started with `--wsrep-new-cluster`.

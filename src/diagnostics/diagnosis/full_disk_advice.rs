@@ -9,12 +9,14 @@ use protocol::types::observation::Observation;
 
 use super::advice::{AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAction};
 
-/// Runs as `vcap`, which owns the directories and could otherwise make root follow a symlink.
+/// Shell command that deletes quarantined and abandoned data directories. Runs as `vcap`, which owns the directories
+/// and could otherwise make root follow a symlink.
 const DELETE_QUARANTINED_COMMAND: &str =
     "runuser -u vcap -- rm -rf /var/vcap/store/mariadb/data.{quarantined,abandoned}-*";
 
-/// Makes room for `PURGE BINARY LOGS`, which writes a list of the files before it deletes them, and hangs if no block is
-/// free. Keeps the active log and the previous one, which crash recovery may still need.
+/// Shell command that deletes old binlog files to make room for `PURGE BINARY LOGS`. That statement writes a list of
+/// the files before it deletes them, and hangs if no block is free. The command keeps the active log and the previous
+/// one, which crash recovery may still need.
 const DELETE_OLD_BINLOGS_COMMAND: &str =
     "runuser -u vcap -- sh -c 'cd /var/vcap/store/mariadb/data && head -n -2 mysql-bin.index | xargs rm -f'";
 
@@ -90,7 +92,8 @@ impl fmt::Display for DiskSpaceRemedy {
 
 /// Returns the ways to get space on the disks of the `full` members.
 pub(super) fn remedies_for(full: &[&Observation]) -> Vec<DiskSpaceRemedy> {
-    /// Smaller amounts are not worth an operator's time.
+    /// Minimum space that a kind of file must use before its removal is suggested. Less is not worth an operator's
+    /// time.
     const MIN_BYTES: u64 = 1 << 20;
     let members_where = |applies: fn(&Observation, DiskUsage) -> bool| {
         let users = full.iter().filter(|o| o.host.disk_usage.is_some_and(|usage| applies(o, usage)));

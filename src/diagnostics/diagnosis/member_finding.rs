@@ -130,7 +130,7 @@ pub enum MemberFinding {
     /// Peers have listed the member in `wsrep_evs_delayed` this many times.
     Flapping(u32),
     Fenced(Fence),
-    /// The join rule does not let the member join the running cluster, or not yet.
+    /// The member is down and may not join the running cluster, or not yet. Holds the reason.
     JoinRefused(JoinRefused),
     /// Galera found the member ahead of the cluster, aborted and zeroed its position. Holds the error log line.
     AheadOfCluster(String),

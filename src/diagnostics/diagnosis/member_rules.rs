@@ -151,7 +151,7 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
 
 /// Classifies an incoming state transfer by whether data is still arriving. Its total duration is not limited.
 fn classify_state_transfer(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
-    /// Shorter stalls are not reported, because received data is written to disk only periodically.
+    /// Shortest state transfer stall that is reported. Received data is written to disk only periodically.
     const MIN_REPORTED_STALL_SECS: u64 = 10;
     let child = observation.supervisor.status().and_then(|s| s.child.as_ref());
     let transfer_stall = child.and_then(|child| child.joiner_stall);

@@ -134,7 +134,8 @@ impl Diagnosis {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberDiagnosis {
     pub name: String,
-    /// The finding's code, except that a healthy member reachable only through a peer gets `ObserverPartitioned`.
+    /// The member's diagnosis code. It is the finding's code, except that a healthy member reachable only through a
+    /// peer gets `ObserverPartitioned`.
     pub code: MemberCode,
     pub finding: MemberFinding,
     /// Peer that relayed this member's observation; `None` if the member was polled directly.

@@ -23,10 +23,10 @@ use crate::backup_summary::format_age;
 /// fields in tuple variants are member names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterWarning {
-    /// Holds the description of the first difference, if there is one.
+    /// The members' data or accounts differ. Holds a summary, and the description of the first difference, if any.
     MembersDiffer(MemberDifferences, Option<String>),
     SingleNode,
-    /// The total number of members and arbitrators, which is even.
+    /// The cluster has an even number of votes. Holds the total number of members and arbitrators.
     EvenSizedCluster(usize),
     QuorumAtRisk,
     ArbitratorAbsent(Vec<AbsentArbitrator>),
@@ -68,7 +68,7 @@ pub enum ClusterWarning {
         behind: String,
         skew_secs: u64,
     },
-    /// The certificate that expires first, and the members that use it.
+    /// A TLS certificate has expired or expires soon. Holds the one that expires first, and the members that use it.
     CertificateExpiring(CertificateExpiry, Vec<String>),
     SupervisorNotRunning(Vec<String>),
     MixedVersions {
@@ -94,9 +94,9 @@ pub enum ClusterWarning {
     },
     SstNotSynced(Vec<String>),
     EpochHistoryMismatch(String, String),
-    /// Name of a backup that contains data this cluster never had.
+    /// The named backup contains data that this cluster never had.
     BackupOfUnknownData(String),
-    /// Name of a backup that has the cluster's state UUID but is ahead of every member.
+    /// The named backup has the cluster's state UUID but is ahead of every member.
     BackupOfUnknownDataAhead(String),
     AzUnreachable(String),
     /// Members that are unreachable from this VM, each with the peer that relayed its observation.
@@ -111,7 +111,8 @@ pub enum ClusterWarning {
     NoVerifiedBackup(Option<u64>, String),
     BackupFailing(Vec<(String, BackupTaskFailure)>),
     BackupAuthenticationFailing(Vec<(String, BackupTaskFailure)>),
-    /// Seconds since binlogs were last archived, and each member's archiver state.
+    /// Binlog archiving is overdue. Holds the seconds since binlogs were last archived, and each member's archiver
+    /// state.
     BinlogArchivingBehind(u64, Vec<(String, BinlogArchiveState)>),
     BackupJobStopped(Vec<String>),
     RecoveryWindowBroken(RecoveryWindow),

@@ -172,7 +172,8 @@ fn quarantine_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
 
 /// Returns the name of the last restored backup if the member's only quarantined directory dates from that restore.
 fn restore_that_quarantined_data(observation: &Observation) -> Option<String> {
-    /// A member quarantines its data when it joins the restored cluster, which is normally within minutes.
+    /// Longest time after a restore within which a quarantine is attributed to it. A member quarantines its data when
+    /// it joins the restored cluster, which is normally within minutes.
     const MAX_DELAY_MILLIS: u64 = 3_600_000;
     let [path] = observation.quarantined_dirs.as_slice() else { return None };
     let epoch = observation.member_state.epoch_history.last_backup_restore()?;

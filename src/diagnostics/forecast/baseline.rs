@@ -20,7 +20,7 @@ pub enum ForecastUnavailable {
     VotesUnknown,
     /// `pc.ignore_sb` or `pc.ignore_quorum` is enabled, so both sides of a partition could accept writes.
     QuorumIgnored,
-    /// The cluster has more members than this limit.
+    /// The cluster is too large to forecast. Holds the maximum number of members.
     TooManyMembers(usize),
 }
 

@@ -62,7 +62,7 @@ pub enum RecoveryObstacle {
     Maintenance,
     /// A bootstrap proof holds, but only the bootstrap errand may act on it.
     ErrandRequired,
-    /// No bootstrap proof holds.
+    /// The bootstrap rules would refuse to bootstrap any member, because no bootstrap proof holds.
     BootstrapRefused(BootstrapRefused),
     /// The supervisor would make this start decision, which fits none of the other obstacles.
     OtherDecision(Box<StartDecision>),
@@ -99,7 +99,7 @@ impl fmt::Display for RecoveryObstacle {
 /// State transfer by which a member would rejoin the cluster after a simulated failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RejoinMethod {
-    /// IST, provided that a donor's gcache still holds the missed transactions.
+    /// The member rejoins by IST, provided that a donor's gcache still holds the missed transactions.
     Ist,
     Sst,
     /// The member would not rejoin automatically.

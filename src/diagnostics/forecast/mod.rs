@@ -47,7 +47,7 @@ pub struct FailureForecast {
     pub voters: Vec<String>,
     /// Configured members and arbitrators that do not vote now. The forecast assumes that they stay out.
     pub non_voters: Vec<String>,
-    /// One case per failure scenario. Cases of the same kind are adjacent.
+    /// The predicted impact of each failure scenario. Scenarios of the same kind are adjacent.
     pub cases: Vec<ScenarioForecast>,
     pub transfers: StateTransferMeasurements,
     /// Forecast of a BOSH rolling restart; `None` if the bootstrap instance is unknown.

@@ -26,7 +26,7 @@ use crate::diagnosis::{
     MemberFinding, SupervisorPresence, WarningCode,
 };
 
-/// The state of the cluster, in the order in which an operator reads it.
+/// Summary of the cluster for `galera-ctl status` and the dashboard. Fields are in the order an operator reads them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClusterOverview {
     pub cluster: String,
@@ -45,11 +45,12 @@ pub struct ClusterOverview {
     pub writer: Option<String>,
     /// The reason why `writer` is `None` although the cluster has proxies and is serving.
     pub writer_note: Option<String>,
-    /// One line on backups.
+    /// One-line summary of the cluster's backups and recovery window.
     pub backups: String,
-    /// `None` if no reachable member reports a backup of the cluster's current data.
+    /// The time range to which backups can restore the cluster; `None` if no reachable member reports a backup of the
+    /// cluster's current data.
     pub recovery_window: Option<RecoveryWindowOverview>,
-    /// One line on the last data check.
+    /// One-line summary of the last comparison of the members' rows: its time, result and scope.
     pub data_check: String,
     pub last_data_check: Option<DataCheckOverview>,
     /// The first few differences between the members, one line each.
@@ -57,13 +58,13 @@ pub struct ClusterOverview {
     /// Number of known differences, including those that `differences` omits.
     pub difference_count: usize,
     pub members: Vec<MemberRow>,
-    /// What happens without an operator, shown above the steps.
+    /// A sentence on what the cluster does without an operator, shown above the steps.
     pub automatic_recovery: Option<String>,
-    /// The steps to try first, in order.
+    /// The steps that the operator should try first, in order.
     pub next_steps: Vec<NextStep>,
-    /// Pointer to the path that can lose data. Its command only prints a plan.
+    /// The last-resort step: a dry run of the forced bootstrap, which can lose data. Its command only prints a plan.
     pub dry_run: Option<NextStep>,
-    /// A mistake to avoid in this state.
+    /// A warning about what the operator must not do in this state; `None` if healthy.
     pub caution: Option<String>,
     pub warnings: Vec<WarningRow>,
     /// The TLS certificate that expires first, unless a warning already names it. Lets an operator confirm that a
@@ -129,7 +130,8 @@ impl ClusterOverview {
     }
 }
 
-/// A [`RecoveryWindow`] with its times in RFC 3339 and its breaks as messages.
+/// The restorable time range as the status JSON shows it: a [`RecoveryWindow`] with RFC 3339 times and its breaks as
+/// messages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RecoveryWindowOverview {
     pub from: String,
@@ -161,13 +163,13 @@ pub enum Verdict {
     Degraded,
     /// No client can write, or the cluster is unsafe to use, as in a split brain.
     Down,
-    /// No agent is reachable.
+    /// The cluster's health is unknown, because no agent is reachable.
     Unknown,
 }
 
 impl From<&Diagnosis> for Verdict {
-    /// Follows the health class, except that a primary component without writes is down. Its class stays `Degraded`,
-    /// because the classes for an outage tell scripts that the cluster needs a bootstrap.
+    /// Derives the verdict from the diagnosis's health class, except that a primary component without writes is down.
+    /// Its class stays `Degraded`, because the classes for an outage tell scripts that the cluster needs a bootstrap.
     fn from(diagnosis: &Diagnosis) -> Verdict {
         let rejects_writes = match diagnosis.code {
             ClusterCode::PrimaryNoUsableMember => true,
@@ -195,14 +197,15 @@ impl fmt::Display for Verdict {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MemberRow {
     pub name: String,
-    /// Empty for an arbitrator.
+    /// The member's network address; empty for an arbitrator.
     pub address: String,
     pub az: Option<String>,
-    /// `None` if the member receives no clients.
+    /// The member's role, such as writer or standby; `None` if the member receives no clients.
     pub role: Option<MemberRole>,
-    /// Such as `Synced`, `Donor`, `Joiner`, `non-Primary`, `Inconsistent`, `stopped` or `unreachable`.
+    /// The member's state label, such as `Synced`, `Donor`, `Joiner`, `non-Primary`, `Inconsistent`, `stopped` or
+    /// `unreachable`.
     pub state: String,
-    /// `None` for an arbitrator.
+    /// The member's diagnosis code; `None` for an arbitrator.
     pub code: Option<MemberCode>,
     /// True if nothing is wrong with the member. A donor is healthy.
     pub healthy: bool,
@@ -216,13 +219,13 @@ pub struct MemberRow {
     pub detail: Option<String>,
 }
 
-/// The part that a member plays for clients.
+/// A member's role in serving clients, as shown in the ROLE column of the member table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
     Writer,
     Standby,
-    /// Serves clients, and no proxy of this release chooses a single writer.
+    /// The member serves clients, and no proxy of this release chooses a single writer.
     Primary,
     Arbitrator,
 }
@@ -377,7 +380,8 @@ fn failures_tolerated(page: &StatusPage, primary: &PrimaryComponent) -> Option<u
     Some((votes.saturating_sub(1) / 2).min(copies.saturating_sub(1)))
 }
 
-/// Returns the page for the cluster's code. `Degraded` has many causes, so the page for the most urgent cause is used.
+/// Returns the path of the runbook page for the cluster's diagnosis code. `Degraded` has many causes, so the page for
+/// the most urgent cause is used.
 fn runbook_path(diagnosis: &Diagnosis) -> String {
     use MemberCode::{
         AheadOfCluster, CausingFlowControl, DiskFull, Inconsistent, MemberCrashLoop, SstStuck, StateUuidMismatch,
@@ -433,7 +437,7 @@ fn transactions_behind(observation: &Observation, primary: &PrimaryComponent) ->
     primary.max_seqno.checked_sub(position.seqno())
 }
 
-/// Fills in the columns that depend on this member alone.
+/// Builds a member's row of the member table, without `role` and `lag`, which depend on the other members.
 fn member_row(peer: &PeerStatus, member: &MemberDiagnosis, class: HealthClass) -> MemberRow {
     let observation = peer.observation();
     let disk_used_percent = observation.and_then(|o| {
@@ -512,7 +516,8 @@ pub(super) fn arbitrator_reports(peers: &[PeerStatus]) -> Vec<&ArbitratorPollRes
     reports
 }
 
-/// The row has no detail, because the warning `ArbitratorAbsent` gives the reason.
+/// Builds an arbitrator's row of the member table. It has no detail, because the warning `ArbitratorAbsent` gives the
+/// reason.
 fn arbitrator_row(report: &ArbitratorPollResult) -> MemberRow {
     let state = match report.status {
         None => "unreachable",

@@ -37,7 +37,7 @@ pub fn render_status_screen(overview: &ClusterOverview, rows: Option<usize>, col
     render(shortenings.find(|shortening| fits(*shortening)).unwrap_or(Shortening::WithoutSteps(max_omitted)), color)
 }
 
-/// Renders the lines with which `galera-ctl diagnose` ends.
+/// Renders the verdict and runbook lines with which `galera-ctl diagnose` ends.
 pub(super) fn render_verdict_and_runbook(overview: &ClusterOverview, color: ColorMode) -> String {
     let screen = Screen { overview, shortening: Shortening::None, color };
     std::iter::once(screen.verdict_line()).chain(screen.runbook_line()).collect::<Vec<_>>().join("\n")
@@ -107,7 +107,7 @@ impl Screen<'_> {
         Column { heading, cells: cells.collect() }
     }
 
-    /// Renders the table of a cluster with quorum. Columns are dropped if they do not fit, the address first.
+    /// Renders the member table for a cluster with quorum. Columns are dropped if they do not fit, the address first.
     fn service_table(&self) -> Vec<String> {
         let number = |value: Option<u64>| value.map(|value| value.to_string());
         let mut columns = vec![
@@ -129,7 +129,7 @@ impl Screen<'_> {
         self.align(&columns)
     }
 
-    /// Renders the table of a cluster without quorum, in which the detail replaces the columns about clients.
+    /// Renders the member table for a cluster without quorum, in which the detail replaces the columns about clients.
     fn outage_table(&self) -> Vec<String> {
         let columns = [
             self.column("MEMBER", |row| Some(row.name.clone())),
@@ -145,7 +145,7 @@ impl Screen<'_> {
         self.align(&columns).iter().zip(details).map(|(row, detail)| format!("{row}{COLUMN_GAP}{detail}")).collect()
     }
 
-    /// Returns the heading and one line per member, with the states in color.
+    /// Lays out `columns` as an aligned table: the heading and one line per member, with the states in color.
     fn align(&self, columns: &[Column]) -> Vec<String> {
         let heading: Vec<String> = columns.iter().map(|column| column.pad(column.heading)).collect();
         let rows = self.overview.members.iter().enumerate().map(|(index, member)| {
@@ -173,7 +173,7 @@ impl Screen<'_> {
         notes.collect()
     }
 
-    /// Lists the first differences. With any other diagnosis, a warning reports them.
+    /// Renders the first few data differences if the diagnosis is `MembersDiffer`. Otherwise a warning reports them.
     fn differences(&self) -> Vec<String> {
         let ClusterOverview { code, differences, difference_count, .. } = self.overview;
         if *code != ClusterCode::MembersDiffer {
@@ -206,7 +206,7 @@ impl Screen<'_> {
         lines
     }
 
-    /// Renders the text after `prefix`, and each command on a line of its own so that it can be copied.
+    /// Renders one operator step: its text after `prefix`, then each command on its own line so that it can be copied.
     fn instruction(&self, prefix: &str, step: &NextStep) -> Vec<String> {
         let end = if step.command.is_some() { ':' } else { '.' };
         let indent = " ".repeat(prefix.len() + 2);

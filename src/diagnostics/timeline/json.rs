@@ -9,7 +9,7 @@ use super::write_availability::WriteInterval;
 use super::{Timeline, TimelineEvent};
 
 impl Timeline {
-    /// Returns the outages, the diagnosis and the notes.
+    /// Returns the timeline's summary as JSON: the headline, time span, outages, diagnosis and notes.
     pub fn summary_json(&self) -> Value {
         let outage = |outage: &Outage| {
             json!({
@@ -33,7 +33,7 @@ impl Timeline {
         })
     }
 
-    /// Returns the summary, the lanes of the chart and all events.
+    /// Returns the whole timeline as JSON: the summary, write availability, each member's states and all events.
     pub fn to_json(&self) -> Value {
         let write =
             |i: &WriteInterval| json!({ "from": i.from.to_rfc3339(), "to": i.to.to_rfc3339(), "state": i.state });

@@ -23,15 +23,16 @@ use super::member_names::MemberNameIndex;
 use super::state_intervals::{MariadbdIntervalState, MemberHistory};
 use crate::diagnosis::{ClusterFinding, ClusterShutdownKind, Diagnosis, MemberFinding, WarningCode, diagnose};
 
-/// Limits the effect of a corrupt component size in a log.
+/// Maximum cluster size inferred from a logged component size. Limits the effect of a corrupt size.
 const MAX_INFERRED_MEMBERS: usize = 16;
-/// Stands in for a position that was rotated out of the log. The diagnosis takes a missing state UUID for a fault.
+/// Dummy position used if the real one was rotated out of the log. The diagnosis takes a missing state UUID for a
+/// fault.
 const PLACEHOLDER_POSITION: &str = "00000000-0000-0000-0000-000000000001:0";
 
 /// State of a member's `mariadbd` at the end of its error log.
 #[derive(Default)]
 struct FinalLogState {
-    /// False if the log contains no start, stop or component.
+    /// True if the log shows the server's state: it contains a start, a stop or a component.
     is_known: bool,
     is_running: bool,
     is_sql_open: bool,
@@ -98,8 +99,8 @@ pub(super) fn diagnose_from_logs(
     Some(diagnosis)
 }
 
-/// Keeps details that are missing from the logs of primary members from being diagnosed as a nil state UUID or a split
-/// brain.
+/// Fills in the positions and view members that were rotated out of the primary members' logs. The gaps would otherwise
+/// be diagnosed as a nil state UUID or a split brain.
 fn fill_in_rotated_details(ends: &mut BTreeMap<&str, FinalLogState>) {
     let is_primary = |end: &FinalLogState| matches!(end.component, Some((true, _)));
     let primaries = || ends.iter().filter(|(_, end)| is_primary(end));

@@ -152,7 +152,8 @@ pub struct TimelineContext {
     pub notes: Vec<String>,
     /// Diagnosis from live agent polls. If `None`, the diagnosis is derived from the logs.
     pub diagnosis: Option<Diagnosis>,
-    /// What the agents saw when the logs were collected. A quiet log alone does not show that a server still runs.
+    /// The state of each `mariadbd` as its agent observed it when the logs were collected. A quiet log alone does not
+    /// show that a server still runs.
     pub live: Vec<LiveServerStatus>,
 }
 
@@ -282,7 +283,8 @@ impl Timeline {
     }
 }
 
-/// Returns the events within the time range, and all signals of each lane.
+/// Collects the timeline events within the time range, and all state signals of each member, from the error logs,
+/// journals and live observations.
 fn read_sources(
     sources: &[LogSource],
     logs: &[ParsedErrorLog],
@@ -316,7 +318,7 @@ fn read_sources(
     (events, all_signals)
 }
 
-/// Builds the history of each member, from the first to the last thing that is known about any of them.
+/// Builds each member's state history. All histories span from the earliest to the latest record of any member.
 fn build_histories(
     signals: Vec<LaneSignals>,
     events: &[TimelineEvent],
@@ -349,7 +351,7 @@ fn add_unclean_exits(events: &mut Vec<TimelineEvent>, members: &[MemberHistory],
     }
 }
 
-/// Every agent journals the same change of diagnosis. Only the first of these events is a key event.
+/// Marks only the first of repeated diagnosis events as a key event, because every agent journals the same change.
 fn demote_repeated_diagnoses(events: &mut [TimelineEvent]) {
     let mut previous_code = String::new();
     for event in events.iter_mut().filter(|event| event.kind == TimelineEventKind::Diagnosis) {

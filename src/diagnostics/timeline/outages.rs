@@ -8,7 +8,8 @@ use super::signals::{RecoveryAction, Signal};
 use super::state_intervals::{MariadbdIntervalState as State, MemberHistory};
 use super::write_availability::{WriteAvailability, WriteInterval};
 
-/// The supervisor journals a manual bootstrap only after it has seen the new primary component.
+/// Time after an outage within which a journaled manual bootstrap still counts as having ended it. The supervisor
+/// journals a manual bootstrap only after it has seen the new primary component.
 const MANUAL_BOOTSTRAP_LAG_MS: u64 = 10_000;
 
 /// A period in which no member is known to have accepted writes, and at least one is known to have refused them.
@@ -16,13 +17,14 @@ const MANUAL_BOOTSTRAP_LAG_MS: u64 = 10_000;
 pub struct Outage {
     /// Last time at which the cluster is known to have accepted writes; `None` if the logs begin later.
     pub earliest_start: Option<Timestamp>,
-    /// First evidence of the outage.
+    /// Time of the first evidence of the outage.
     pub start: Timestamp,
     /// Time from which the cluster accepted writes again; `None` if the logs end earlier.
     pub end: Option<Timestamp>,
-    /// Time for which the logs rule out writes. It is 0 if a member without a log may have accepted them throughout.
+    /// Lower bound on the outage's duration: the time for which the logs rule out writes. It is 0 if a member without a
+    /// log may have accepted them throughout.
     pub min_duration_ms: u64,
-    /// What happened to the members, as sentences in chronological order.
+    /// The causes of the outage, as sentences in chronological order on what happened to the members.
     pub causes: Vec<String>,
     pub ended_by: Option<String>,
 }
@@ -38,7 +40,7 @@ impl Outage {
     }
 }
 
-/// How a member came to be out of service.
+/// The way in which a member went out of service before an outage, such as a shutdown, a crash or a loss of quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum DepartureKind {
     ShutDown,
@@ -58,11 +60,11 @@ struct Departure<'a> {
     to: Timestamp,
 }
 
-/// The inputs from which outages are derived. `names` and `members` have the same order.
+/// Finds and explains outages from the members' state histories. `names` and `members` have the same order.
 pub(super) struct OutageFinder<'a> {
     pub(super) names: &'a [String],
     pub(super) members: &'a [MemberHistory],
-    /// True if the logs mention more members than they come from.
+    /// True if some members that the logs mention have no log of their own.
     pub(super) has_unlogged_members: bool,
 }
 

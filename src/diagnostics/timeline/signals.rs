@@ -7,21 +7,21 @@ use super::journal_text::json_value_to_text;
 use super::log_events::{ErrorLogEntry, ErrorLogEvent};
 use super::{LiveServerState, LiveServerStatus};
 
-/// Members log the same view change within this time of each other. It also covers a small clock skew.
+/// Maximum time between two members' log entries for the same view change. It also covers a small clock skew.
 const VIEW_CHANGE_TOLERANCE_MS: u64 = 10_000;
-/// A live observation can be this much older than its timestamp.
+/// Maximum time by which a live observation can be older than its timestamp.
 const OBSERVATION_TOLERANCE_MS: u64 = 5000;
 
-/// One fact about a member's `mariadbd`.
+/// A fact about a member's `mariadbd`, such as a start or a view change, read from a log, journal or live observation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Signal {
     /// The supervisor started the server. The error log normally records the same start a moment later.
     Spawned,
-    /// The error log records a start.
+    /// The error log records that `mariadbd` started.
     Started,
     PositionRecoveryStarted,
     PositionRecoveryEnded,
-    /// The error log records a new component.
+    /// The error log records that the member entered a new Galera component, primary or non-primary.
     Component {
         is_primary: bool,
         size: u32,
@@ -40,7 +40,7 @@ pub(super) enum Signal {
     Crashed(String),
     /// The server was found not to be running.
     NotRunning,
-    /// The server was running. Nothing else is known.
+    /// A sign of life: `mariadbd` was running at this time, in an unknown state.
     Alive,
     /// The agent saw the server running when the report was collected, with the component size if it was serving.
     Observed {
@@ -78,7 +78,7 @@ pub(super) enum RecoveryAction {
     SessionKilled,
 }
 
-/// The signals of one member.
+/// The timestamped signals of one member, from which its lane of the timeline is derived.
 pub(super) type LaneSignals = Vec<(Timestamp, Signal)>;
 
 /// Returns the signals in an error log. `entries` must have been parsed from `text`.
@@ -194,8 +194,8 @@ pub(super) fn order_and_correlate(lanes: &mut [LaneSignals]) {
     }
 }
 
-/// Sorts by time. The error log has whole seconds and the journal has milliseconds, so the journal entries that lead up
-/// to a start would otherwise sort after it.
+/// Sorts one member's signals into the order in which they happened. The error log has whole seconds and the journal
+/// has milliseconds, so a plain sort would put the journal entries that lead up to a start after it.
 fn sort_signals(signals: &mut LaneSignals) {
     let mut starts: Vec<Timestamp> = signals.iter().filter(|(_, s)| *s == Signal::Started).map(|(at, _)| *at).collect();
     starts.sort();

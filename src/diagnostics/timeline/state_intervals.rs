@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::signals::{LaneSignals, Signal};
 
-/// Members are observed, and their logs are copied, at slightly different times. A state that is known until this close
-/// to the end of the timeline is drawn to the end.
+/// Maximum gap between a member's last known state and the end of the timeline that is drawn as that state. Members are
+/// observed, and their logs are copied, at slightly different times.
 const END_TOLERANCE_MS: u64 = 3000;
 
 /// State of a member's `mariadbd` during one interval of the timeline.
@@ -17,15 +17,15 @@ const END_TOLERANCE_MS: u64 = 3000;
 #[serde(rename_all = "snake_case")]
 pub enum MariadbdIntervalState {
     Down,
-    /// Down after a recorded crash.
+    /// `mariadbd` was down after a recorded crash.
     Crashed,
     /// `mariadbd` was running only to recover its position (`--wsrep-recover`).
     RecoveringPosition,
     /// `mariadbd` was running but had not joined a component yet.
     Starting,
-    /// In the primary component, but not yet Synced or not yet open for SQL.
+    /// The member was in the primary component, but not yet Synced or not yet open for SQL.
     Joining,
-    /// In the primary component and open for SQL, after having been Synced. Includes donors.
+    /// The member was in the primary component and open for SQL, after having been Synced. Includes donors.
     Primary,
     NonPrimary,
     Stopping,
@@ -52,11 +52,11 @@ pub(super) struct UncleanExit {
     pub(super) before: Timestamp,
 }
 
-/// Everything that is known about one member over the whole span of the logs.
+/// One member's signals, state intervals and unclean exits over the whole span of the logs.
 #[derive(Debug)]
 pub(super) struct MemberHistory {
     pub(super) signals: LaneSignals,
-    /// Consecutive intervals without gaps.
+    /// The member's states over time, as consecutive intervals without gaps.
     pub(super) intervals: Vec<StateInterval>,
     pub(super) unclean_exits: Vec<UncleanExit>,
     /// True if the log ends before a view change that the member would have logged.
@@ -101,7 +101,7 @@ pub(super) fn end_of_second(at: Timestamp) -> Timestamp {
     Timestamp((at.0 - at.0 % 1000).saturating_add(1000))
 }
 
-/// What is known about the current `mariadbd` process.
+/// Startup progress of the current `mariadbd` process, tracked while a member's signals are replayed.
 #[derive(Debug, Clone, Copy, Default)]
 struct TrackedProcess {
     is_synced: bool,
@@ -225,7 +225,7 @@ impl HistoryBuilder {
         self.enter(at, state, 0);
     }
 
-    /// Handles proof that no earlier process was still running at `at`.
+    /// Records an unclean exit if a process is still tracked, given proof that none was running at `at`.
     fn on_process_missing(&mut self, at: Timestamp) {
         self.is_recovering = false;
         if self.process.take().is_some() {

@@ -12,11 +12,11 @@ use super::write_availability::WriteAvailability;
 
 /// Number of outages in the short form of the summary.
 pub const BRIEF_OUTAGE_COUNT: usize = 3;
-/// Periods of unknown write availability are mentioned only if they add up to this.
+/// Minimum total time of unknown write availability that the summary mentions.
 const MIN_UNKNOWN_MS: u64 = 5000;
 
 impl Timeline {
-    /// Answers in one or two sentences whether clients could write.
+    /// Returns the summary's headline: one or two sentences on whether clients could write.
     pub fn headline(&self) -> String {
         let (confirmed, possible): (Vec<&Outage>, Vec<&Outage>) = self.outages.iter().partition(|o| o.is_confirmed());
         let total = format_duration_ms(confirmed.iter().map(|outage| outage.min_duration_ms).sum());

@@ -16,13 +16,13 @@ pub(super) struct ChartLayout {
     margin_left: f64,
     margin_right: f64,
     lane_height: f64,
-    /// True if names are above the bands, in place of the markers.
+    /// True for the phone layout, which draws names above the bands in place of the markers.
     is_narrow: bool,
 }
 
 pub(super) const WIDE_CHART: ChartLayout =
     ChartLayout { width: 1160.0, margin_left: 170.0, margin_right: 30.0, lane_height: 54.0, is_narrow: false };
-/// The chart for a phone, which fits without scrolling.
+/// Chart dimensions for a phone screen, on which the chart fits without scrolling.
 pub(super) const NARROW_CHART: ChartLayout =
     ChartLayout { width: 330.0, margin_left: 0.0, margin_right: 0.0, lane_height: 48.0, is_narrow: true };
 
@@ -35,12 +35,12 @@ const MIN_MARKER_SPACING: f64 = 13.0;
 /// Maximum number of markers drawn at one spot. Larger groups are collapsed to one marker per event kind.
 const MAX_STACKED_MARKERS: usize = 5;
 
-/// One colored period in a lane.
+/// A colored bar in a lane of the chart, which shows one state over a period.
 struct Band {
     from: Timestamp,
     to: Timestamp,
     class: &'static str,
-    /// Labels from longest to shortest. The first one that fits is drawn.
+    /// Alternative labels for the band, from longest to shortest. The first one that fits is drawn.
     labels: Vec<String>,
 }
 

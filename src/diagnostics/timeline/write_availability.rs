@@ -12,7 +12,7 @@ use super::state_intervals::{MariadbdIntervalState as State, MemberHistory, Stat
 pub enum WriteAvailability {
     /// At least one member was Synced in a primary component.
     Accepted,
-    /// The logs rule out every member.
+    /// No member could accept writes: the logs rule out every one of them.
     Refused,
     /// A primary component existed, but an agent diagnosed that it took no writes.
     Stalled,
@@ -27,7 +27,8 @@ pub struct WriteInterval {
     pub state: WriteAvailability,
 }
 
-/// Returns consecutive intervals up to `end`. `cluster_size` exceeds the number of histories if members have no log.
+/// Derives the cluster's write availability from the members' histories, as consecutive intervals up to `end`.
+/// `cluster_size` exceeds the number of histories if members have no log.
 pub(super) fn build_write_intervals(
     members: &[MemberHistory],
     cluster_size: usize,

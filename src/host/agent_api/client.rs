@@ -229,7 +229,7 @@ impl AgentClient {
         self.post_with_timeout(member, route, body, self.timeout)
     }
 
-    /// Like [`Self::post`], but overrides the client's request timeout.
+    /// Posts a JSON body to a member's agent like [`Self::post`], but with `timeout` as the request timeout.
     pub fn post_with_timeout<B: Serialize, A: DeserializeOwned>(
         &self,
         member: &Member,
@@ -253,10 +253,11 @@ impl AgentClient {
         Ok(self.post::<B, AcceptedResponse>(member, route, body)?.message)
     }
 
-    /// Like [`Self::send_command`], with a longer timeout for commands that the supervisor persists before replying.
+    /// Posts a command like [`Self::send_command`], with a longer timeout because the supervisor persists the command
+    /// before replying.
     pub fn send_durable_command<B: Serialize>(&self, member: &Member, route: &str, body: &B) -> Result<String> {
-        /// A supervisor with a slow disk replies "in progress" after 4 s. A client that timed out earlier would mistake
-        /// the delay for a refusal.
+        /// Request timeout for commands that the supervisor persists. A supervisor with a slow disk replies "in
+        /// progress" after 4 s, and a client that timed out earlier would mistake the delay for a refusal.
         const DURABLE_COMMAND_TIMEOUT: Duration = Duration::from_secs(7);
         Ok(self.post_with_timeout::<B, AcceptedResponse>(member, route, body, DURABLE_COMMAND_TIMEOUT)?.message)
     }
@@ -279,7 +280,7 @@ impl AgentClient {
         self.send_with_tls_fallback(member, route, timeout, |client, url| client.get(url)).await
     }
 
-    /// Sends a request, over HTTPS if it is configured.
+    /// Sends a request to a member's agent, over HTTPS if it is configured.
     ///
     /// While a deployment migrates to HTTPS, some agents only speak HTTP. The request is retried over HTTP only if
     /// `allow_plaintext` is set. Otherwise the password is never sent in plaintext.

@@ -13,7 +13,8 @@ use super::routes::{self, CloseIdleSessionsBody, DrainClientsBody};
 use crate::config::MemberConfig;
 use crate::random::random_uuid;
 
-/// Must exceed 100 ms: InnoDB refreshes `INNODB_TRX` only after it has not been read for that long.
+/// Interval between polls of the proxies, sessions and successor during a drain. Must exceed 100 ms: InnoDB refreshes
+/// `INNODB_TRX` only after it has not been read for that long.
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for the proxies to react to a change in a member's drain state.
@@ -22,7 +23,7 @@ const PROXY_WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 const FIRST_PROXY_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time given to short-lived client sessions to disconnect before idle sessions are closed.
 const SHORT_SESSION_GRACE: Duration = Duration::from_secs(1);
-/// Time after which the wait for a successor is first reported. Any member of a busy cluster lags briefly.
+/// Delay before the first progress message while the next writer catches up. Any member of a busy cluster lags briefly.
 const LAG_REPORT_DELAY: Duration = Duration::from_secs(1);
 const LAG_REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -88,8 +89,8 @@ pub fn fetch_proxy_statuses(client: &AgentClient, member: &Member) -> Result<Vec
     response.with_context(|| format!("could not fetch the proxy status from the agent of {}", member.name))
 }
 
-/// Like [`fetch_proxy_statuses`], but waits briefly for at least one proxy. For commands that refuse to run without
-/// one.
+/// Fetches the proxies' statuses from `member`, and waits briefly until at least one proxy has reported. For commands
+/// that refuse to run without a proxy.
 pub fn wait_for_proxy_statuses(client: &AgentClient, member: &Member) -> Result<Vec<ProxyStatus>> {
     let started_at = Instant::now();
     loop {

@@ -10,7 +10,7 @@ use protocol::types::fence::{BootstrapRequest, OperationOutcome, RequestedStartM
 use protocol::types::maintenance::MaintenanceRecords;
 use serde::{Deserialize, Serialize};
 
-/// Returns an arbitrator's status. Member agents do not serve this route.
+/// Route that returns an arbitrator's status. Member agents do not serve it.
 pub const ARBITRATOR: &str = "/v1/arbitrator";
 
 /// Load balancer health check: 200 or 503. The body is a short health code, or a full message for authenticated
@@ -19,7 +19,7 @@ pub const HEALTH: &str = "/";
 /// Response header with the responder's BOSH instance ID, on an agent's [`HEALTH`] route and a proxy's `/writer`. The
 /// proxies verify it, because BOSH can give a deleted instance's address to another deployment.
 pub const INSTANCE_ID_HEADER: &str = "x-galera-instance-id";
-/// Returns the agent's full observation of its member.
+/// Route that returns the agent's full observation of its member.
 pub const OBSERVATION: &str = "/v1/observation";
 /// Query flag for [`OBSERVATION`]: return the cached observation, at most a few seconds old, instead of waiting for a
 /// new one.
@@ -28,37 +28,38 @@ pub const QUERY_LATEST: &str = "latest";
 pub const QUERY_APPLIED: &str = "applied";
 /// Client timeout for [`HEALTH`] with [`QUERY_APPLIED`], the catch-up check. Exceeds the agent's own wait.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Fetches another member's observation through this agent, for callers that cannot reach that member directly.
+/// Route that fetches another member's observation through this agent, for callers that cannot reach that member
+/// directly.
 pub const RELAY: &str = "/v1/relay";
-/// Fences the member, so that its supervisor starts `mariadbd` only on the fence owner's command.
+/// Route that fences the member, so that its supervisor starts `mariadbd` only on the fence owner's command.
 pub const FENCE: &str = "/v1/fence";
-/// Releases a member's fence.
+/// Route that releases a member's fence.
 pub const UNFENCE: &str = "/v1/unfence";
-/// Starts `mariadbd` on a fenced member.
+/// Route that starts `mariadbd` on a fenced member.
 pub const START: &str = "/v1/start";
-/// Makes a fenced member record that another member is about to bootstrap in the same operation.
+/// Route that makes a fenced member record that another member is about to bootstrap in the same operation.
 pub const BOOTSTRAP_INTENT: &str = "/v1/bootstrap-intent";
-/// Stops `mariadbd` on a fenced member.
+/// Route that stops `mariadbd` on a fenced member.
 pub const STOP: &str = "/v1/stop";
-/// Notifies the member that a peer has left the cluster gracefully.
+/// Route that notifies the member that a peer has left the cluster gracefully.
 pub const DEPARTED: &str = "/v1/departed";
-/// Reports that a peer's server has crashed, and returns this member's view.
+/// Route on which a peer reports that its server has crashed. Returns this member's view.
 pub const PREPARE_EVICTION: &str = "/v1/prepare-eviction";
-/// Evicts a peer's crashed server from the view.
+/// Route that evicts a peer's crashed server from the Galera view.
 pub const EVICT: &str = "/v1/evict";
-/// Writes or reads a token, to verify that writes replicate to every member.
+/// Route that writes or reads a token, to verify that writes replicate to every member.
 pub const WRITE_CHECK: &str = "/v1/write-check";
-/// Reads or updates the member's maintenance mode records.
+/// Route that reads or updates the member's maintenance mode records.
 pub const MAINTENANCE: &str = "/v1/maintenance";
-/// Allows the member to start, or to accept coordinator commands, despite maintenance mode.
+/// Route that allows the member to start, or to accept coordinator commands, despite maintenance mode.
 pub const MAINTENANCE_OVERRIDE: &str = "/v1/maintenance/override";
-/// Returns the status that each proxy sent in its last health check of this member.
+/// Route that returns the status that each proxy sent in its last health check of this member.
 pub const PROXIES: &str = "/v1/proxies";
-/// Starts or ends draining, during which the proxies send no new clients to this member.
+/// Route that starts or ends draining, during which the proxies send no new clients to this member.
 pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
 /// Time after the last [`DRAIN_CLIENTS`] request at which draining ends automatically.
 pub const DRAIN_CLIENTS_LEASE: Duration = Duration::from_secs(10);
-/// Closes client sessions that are idle and have no open transaction.
+/// Route that closes client sessions that are idle and have no open transaction.
 pub const CLOSE_SESSIONS: &str = "/v1/close-sessions";
 
 /// Builds the [`RELAY`] query string that selects the member with BOSH instance ID `id`.
@@ -68,13 +69,13 @@ pub fn relay_query(id: &str) -> String {
     format!("member={}", encoded.collect::<String>())
 }
 
-/// Returns this member's part of an incident report.
+/// Route that returns this member's part of an incident report.
 pub const REPORT: &str = "/v1/report";
 /// Query flag for [`HEALTH`], for read traffic: a member that lags behind the cluster is reported as unhealthy.
 pub const QUERY_CURRENT: &str = "current";
-/// Serves the HTML status page.
+/// Route that serves the HTML status page.
 pub const STATUS_PAGE: &str = "/page";
-/// Serves Prometheus metrics.
+/// Route that serves Prometheus metrics.
 pub const METRICS: &str = "/metrics";
 
 /// Request to fence a member, or to renew its fence ([`FENCE`]).
@@ -90,7 +91,7 @@ pub struct FenceBody {
     pub reason: String,
     /// Seconds until the fence expires unless it is renewed.
     pub lease_secs: u64,
-    /// If set, the request only renews this operation's existing fence. An expired fence is not granted again.
+    /// Whether the request only renews this operation's existing fence. If so, an expired fence is not granted again.
     #[serde(default)]
     pub is_renewal: bool,
 }
@@ -160,7 +161,7 @@ pub struct BootstrapIntentBody {
 #[serde(deny_unknown_fields)]
 pub struct StopBody {
     pub operation_id: Uuid,
-    /// If set, the stop is skipped if the member's joint bootstrap has reached a primary component.
+    /// Whether to skip the stop if the member's joint bootstrap has reached a primary component.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_if_non_primary: bool,
 }
@@ -176,7 +177,7 @@ pub struct PeerDepartedBody {
     pub deleted: bool,
 }
 
-/// Identifies a crashed server ([`PREPARE_EVICTION`], [`EVICT`]).
+/// Request body that identifies the crashed server to evict ([`PREPARE_EVICTION`], [`EVICT`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EvictionBody {
@@ -189,7 +190,7 @@ pub struct EvictionBody {
 #[serde(deny_unknown_fields)]
 pub struct DrainClientsBody {
     pub draining: bool,
-    /// Identifies the caller, so that one operation cannot end a drain that another requested.
+    /// ID of the operation that requests the drain, so that one operation cannot end a drain that another requested.
     pub operation_id: Option<Uuid>,
 }
 
@@ -206,7 +207,7 @@ pub struct CloseIdleSessionsBody {
 #[serde(deny_unknown_fields)]
 pub struct ReplicationCheckBody {
     pub token: Uuid,
-    /// `true` writes the token; `false` only checks whether it has arrived.
+    /// Whether to write the replication check token (`true`), or only to check that it has arrived (`false`).
     pub write: bool,
 }
 

@@ -105,7 +105,7 @@ pub fn parse<C: Config>(text: &str) -> Result<C, String> {
 
 /// Deserializes a duration with a unit, such as `60s` or `10m`, of at most one year.
 pub fn deserialize_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    /// Upper limit that keeps deadline arithmetic from overflowing.
+    /// Longest duration accepted in a configuration file. The limit keeps deadline arithmetic from overflowing.
     const MAX_DURATION: Duration = Duration::from_secs(366 * 24 * 3600);
     let text = String::deserialize(deserializer)?;
     let found = humantime::parse_duration(&text).map_err(|e| e.to_string());
@@ -168,7 +168,7 @@ pub struct AgentClientConfig {
     pub port: u16,
     pub username: String,
     pub password: Secret,
-    /// Fallback during a password rotation, for agents that do not have the new password yet.
+    /// The previous agent password, used during a rotation for agents that do not have the new one yet.
     #[serde(default)]
     pub previous_password: Option<Secret>,
     /// TLS settings for agent requests; `None` means plain HTTP.
@@ -251,7 +251,7 @@ pub struct MariaDbConfig {
     pub socket: PathBuf,
     pub error_log: PathBuf,
     pub port: u16,
-    /// `None` if the server has no administrative port.
+    /// Settings of the administrative port (`extra_port`); `None` if the server has none.
     #[serde(default)]
     pub admin_port: Option<AdminPortConfig>,
     /// Galera group communication port.
@@ -462,9 +462,9 @@ impl Config for SeedConfig {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DataCheckConfig {
-    /// A cron expression in UTC; blank disables scheduled checks.
+    /// Schedule of the automatic data checks, as a cron expression in UTC. Blank disables them.
     pub schedule: String,
-    /// 0 means unlimited.
+    /// Rate limit of a data check, in rows per second; 0 means unlimited.
     pub rows_per_second: u64,
 }
 
@@ -474,7 +474,7 @@ pub struct DataCheckConfig {
 pub struct ListenTls {
     pub certificate: PathBuf,
     pub private_key: PathBuf,
-    /// If set, clients must present a certificate signed by this CA, except to request the status page.
+    /// CA that must have signed the clients' certificates. If set, only the status page needs no client certificate.
     #[serde(default)]
     pub client_ca: Option<PathBuf>,
     /// Whether to also accept HTTP, and HTTPS without a client certificate, while a deployment migrates to HTTPS.

@@ -30,7 +30,7 @@ use super::progress::STEP_COUNT;
 const WRITE_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const WRITE_CHECK_RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// The random IDs that one attempt may use.
+/// The random operation ID, epoch ID and gcomm UUIDs for one bootstrap attempt.
 struct AttemptIds {
     operation_id: Uuid,
     epoch_id: Uuid,

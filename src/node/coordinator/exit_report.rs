@@ -37,7 +37,8 @@ impl CoordinatorRuntime {
         Ok(report)
     }
 
-    /// Formats the result of a run. Prints the table of members first if the message refers to their states.
+    /// Converts the outcome of a bootstrap run into an exit code and a message. Prints the table of members first if
+    /// the message refers to their states.
     pub(super) fn exit_report(
         &mut self,
         coordinator: &Coordinator,
@@ -105,7 +106,7 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// Formats the result of an attempt that is not retried.
+    /// Converts the outcome of a bootstrap attempt that is not retried into an exit code and a message.
     pub(super) fn attempt_report(&self, coordinator: &Coordinator, outcome: &AttemptOutcome) -> BootstrapExitReport {
         let formatter = self.member_formatter();
         // Only an operator is advised to run the bootstrap again. A supervisor retries automatically.

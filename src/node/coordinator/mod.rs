@@ -34,7 +34,7 @@ use self::incident_report_and_hooks::{IncidentDirAndRecorder, PendingIncidentRep
 pub use self::incident_report_and_hooks::{IncidentRecorder, IncidentReportRequest};
 use self::progress::ProgressReporter;
 
-/// The connections, outputs and hooks of one bootstrap run.
+/// Executes one bootstrap run against the real members. Holds the agent client, progress output and operator hooks.
 pub struct CoordinatorRuntime {
     cluster: ClusterTopology,
     client: AgentClient,

@@ -16,7 +16,8 @@ use serde_json::json;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Spawns a thread that enforces the limit for the supervisor's lifetime, if the member writes binary logs.
+/// Spawns a thread that purges binary logs beyond `binlog.max_disk_percent` for the supervisor's lifetime, if the
+/// member writes binary logs.
 pub(super) fn spawn_binlog_purger(config: Arc<MemberConfig>) -> Result<()> {
     let Some(percent) = config.mariadb.binlog_max_disk_percent else { return Ok(()) };
     let purge_loop = move || {
@@ -33,7 +34,8 @@ pub(super) fn spawn_binlog_purger(config: Arc<MemberConfig>) -> Result<()> {
     std::thread::Builder::new().name("binlogs".into()).spawn(purge_loop).map(drop).context("could not watch binlogs")
 }
 
-/// Purges the files beyond the limit, and returns the decision. Does nothing unless the member is Synced.
+/// Purges the binary logs that exceed `percent` of the disk, and returns the decision. Does nothing unless the member
+/// is Synced.
 fn enforce_limit(config: &MemberConfig, percent: u8) -> Result<Option<BinlogPurge>> {
     let server = &config.mariadb;
     // `SHOW BINARY LOGS` would hang behind a commit that waits for disk space.
@@ -55,7 +57,8 @@ fn enforce_limit(config: &MemberConfig, percent: u8) -> Result<Option<BinlogPurg
     Ok(plan)
 }
 
-/// Polls all members, because any of them may be the one that archives.
+/// Returns the seconds for which transactions may not have been archived. Polls all members, because any of them may
+/// be the one that archives.
 fn poll_unarchived_secs(config: &MemberConfig) -> Option<u64> {
     let polled =
         AgentClient::from_config(config).poll_members_cached(&config.cluster.members.iter().collect::<Vec<_>>());

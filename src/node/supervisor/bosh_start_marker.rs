@@ -16,7 +16,7 @@ pub fn write_bosh_start_marker(run_dir: &Path) -> Result<()> {
     write_atomically(&bosh_start_marker_path(run_dir), b"", 0o640)
 }
 
-/// Removes the marker, and returns whether it existed.
+/// Removes the `started-by-bosh` marker file, and returns whether it existed.
 pub(super) fn take_bosh_start_marker(run_dir: &Path) -> bool {
     let marker = bosh_start_marker_path(run_dir);
     // Ignore a marker that cannot be removed: it would be valid for more than one start.

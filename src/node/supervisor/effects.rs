@@ -33,7 +33,8 @@ impl SupervisorExecutor {
         EffectsOutcome { error: result.err().map(error_text), ..outcome }
     }
 
-    /// Fails before anything is written if the effects would damage the data, whatever the state machine has decided.
+    /// Checks, before anything is written, that the effects cannot damage the data through a downgrade or under a
+    /// running `mariadbd`, whatever the state machine has decided.
     fn check_preconditions(&self, effects: &[Effect]) -> Result<()> {
         // An operator may force a bootstrap from an unknown position, but not with an older MariaDB.
         if effects.contains(&Effect::ResetStateUuid) {

@@ -14,7 +14,7 @@ use host::log;
 const KEPT_FILE_COUNT: usize = 100;
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Spawns a thread that deletes all but the newest files, for the supervisor's lifetime.
+/// Spawns a thread that deletes all but the newest `GRA_*.log` files, for the supervisor's lifetime.
 pub(super) fn spawn_gra_log_cleanup(data_dir: PathBuf) -> Result<()> {
     let run = move || {
         let mut was_failing = false;

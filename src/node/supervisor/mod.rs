@@ -83,7 +83,7 @@ struct SupervisorExecutor {
     /// Contents of `gvwstate.dat` from before SIGTERM, to write back after the exit.
     preserved_gvwstate: Option<String>,
     offline_progress: Arc<CancellableJobProgress>,
-    /// The client of the control request that is being handled.
+    /// The reply channel of the control request that is being handled.
     reply_to: Option<Sender<ControlReply>>,
     eviction: Option<JoinHandle<()>>,
     exit: Option<ProgramExit>,

@@ -24,7 +24,7 @@ pub(super) fn load_member_state(store: &StateStore) -> StoredMemberState {
 }
 
 impl SupervisorExecutor {
-    /// Returns the state machine's status, with the parts that only the executor knows.
+    /// Returns the supervisor's status, with the last operation's outcome and the background tasks' progress added.
     pub(super) fn status(&self) -> SupervisorStatus {
         let mut status = self.supervisor.status();
         status.last_outcome = self.store.load_last_operation_outcome();

@@ -49,7 +49,7 @@ impl BackupReach<'_> {
 pub struct BackupCoverage<'a> {
     /// The reach of each backup that is not known to be corrupt, oldest first.
     pub reaches: Vec<BackupReach<'a>>,
-    /// `None` if every backup is corrupt, or there is none.
+    /// The most recent recovery window; `None` if every backup is corrupt, or there is none.
     pub window: Option<RecoveryWindow>,
 }
 
@@ -160,7 +160,8 @@ impl<'a> ChainIndex<'a> {
         ChainIndex { segments, furthest_from, last_commit }
     }
 
-    /// Returns the last commit of [`segments_to_replay`](super::binlog_chain::segments_to_replay).
+    /// Returns the furthest commit that gapless segments reach from `start`. This is the last commit of
+    /// [`segments_to_replay`](super::binlog_chain::segments_to_replay).
     fn gapless_end(&self, start: BinlogCommitId) -> Option<BinlogCommitId> {
         self.segments
             .iter()

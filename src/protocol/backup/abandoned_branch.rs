@@ -16,17 +16,18 @@ use crate::types::epoch::{Epoch, EpochHistory};
 pub struct AbandonedBranch {
     /// The last seqno that the restored data and the cluster are known to have in common.
     pub diverged_at: u64,
-    /// Whether the last restored commit is older than the bootstrap that left it out.
+    /// Whether the abandonment is certain: the last restored commit is older than the bootstrap that left it out.
     pub is_certain: bool,
 }
 
 impl AbandonedBranch {
-    /// Compares `backup`, with binlogs replayed up to the commit `replayed`, to the cluster's `epochs`.
+    /// Detects whether restoring `backup`, with binlogs replayed up to the commit `replayed`, may bring back commits
+    /// that a bootstrap in `epochs` left out.
     ///
     /// Segments do not record their epoch, so times decide whether the chain has continued across a bootstrap. After a
     /// forced bootstrap a later commit proves nothing, because an excluded member may still have been running.
     pub fn find(epochs: &EpochHistory, backup: &BackupManifest, replayed: Option<BinlogCommitId>) -> Option<Self> {
-        /// Binlogs round times down to whole seconds.
+        /// The resolution of binlog timestamps, which are rounded down to whole seconds.
         const BINLOG_TIME_RESOLUTION_MS: u64 = 1000;
         let last = replayed.unwrap_or(BinlogCommitId { seqno: backup.position.seqno(), time: backup.finished_at });
         let began_after_last = |epoch: &Epoch| {

@@ -61,8 +61,8 @@ impl<'a> ClusterBackupStatus<'a> {
         self.member_with_best_window()?.1.recovery_window.as_ref()
     }
 
-    /// Prefers the archiving member, whose listing includes the segments that it has just written, and otherwise the
-    /// window that ends last.
+    /// Returns the member that reports the best recovery window for the current data. Prefers the archiving member,
+    /// whose listing includes the segments that it has just written, and otherwise the window that ends last.
     fn member_with_best_window(&self) -> Option<(&'a str, &'a MemberBackupStatus)> {
         let rank = |status: &MemberBackupStatus| {
             let window = status.recovery_window.as_ref()?;

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct BackupManifest {
     /// Name of the backup and of its directory in the repository.
     pub name: String,
-    /// Orders the backups. Higher than the number of every existing backup, even if a clock is wrong.
+    /// The number that orders the backups. Higher than that of every existing backup, even if a clock is wrong.
     pub sequence_number: u64,
     pub cluster: String,
     /// Name of the member from which the backup was taken.
@@ -56,7 +56,7 @@ pub struct BackupManifest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BackupTrigger {
-    /// A command, an errand or BOSH Backup and Restore.
+    /// An operator requested the backup, with a command, an errand or BOSH Backup and Restore.
     Operator,
     Schedule,
     /// No usable backup of the current data existed, or binlog archiving could not continue from the newest one.
@@ -104,8 +104,8 @@ pub struct TableChecksum {
 /// Record of a test restore of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerificationRecord {
-    /// One more than the highest number among the records of all backups. Orders verifications without relying on
-    /// clocks.
+    /// The number that orders verifications without relying on clocks: one more than the highest among the records of
+    /// all backups.
     pub sequence_number: u64,
     pub verified_at: Timestamp,
     /// Name of the member that ran the verification.

@@ -21,7 +21,7 @@ pub struct MemberBackupStatus {
     pub is_writer: bool,
     /// The most recent usable backups in the repository, oldest first.
     pub backups: Vec<BackupSummary>,
-    /// The window of the repository as this member last listed it; `None` without a usable backup.
+    /// The repository's recovery window as this member last listed it; `None` without a usable backup.
     pub recovery_window: Option<RecoveryWindow>,
     /// Whether the repository is on this member's own disk.
     pub is_local_repository: bool,
@@ -56,8 +56,8 @@ pub enum BackupTask {
 }
 
 impl BackupTask {
-    /// Returns the sequence number of the newest backup, or for a verification that of the newest record of a passed
-    /// one. Returns 0 if there is none.
+    /// Returns the sequence number that marks this task's last success: that of the newest backup, or for a
+    /// verification that of the newest record of a passed one. Returns 0 if there is none.
     pub fn last_success(self, backups: &[StoredBackup]) -> u64 {
         let sequence_number = |backup: &StoredBackup| match self {
             BackupTask::Verify => {

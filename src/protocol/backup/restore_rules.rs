@@ -348,11 +348,11 @@ pub fn find_interrupted_restore(observations: &[&Observation]) -> Option<Interru
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiscardedData {
     Nothing,
-    /// The transactions in this inclusive range of seqnos.
+    /// The member loses the transactions in this inclusive range of seqnos.
     SeqnoRange(u64, u64),
-    /// All data, because the member's state UUID differs from the backup's. Holds the member's position.
+    /// The member loses all data, because its state UUID differs from the backup's. Holds the member's position.
     All(Position),
-    /// The member is unreachable or reports no position.
+    /// The loss is unknown, because the member is unreachable or reports no position.
     Unknown,
 }
 

@@ -13,7 +13,8 @@ use crate::types::fence::CF_COMPAT_OPERATION_ID;
 use crate::types::observation::PeerStatus;
 
 impl Coordinator {
-    /// Checks the request, and then runs the operator's hooks or, if they have run, sends the bootstrap commands.
+    /// Checks an external client's bootstrap request against a poll. The next step runs the operator's hooks or, if
+    /// they have run, sends the bootstrap commands.
     pub(super) fn on_external_request_poll(
         &self,
         hooks_have_run: bool,

@@ -70,8 +70,8 @@ pub struct Coordinator {
 /// The caller that a [`Coordinator`] runs for, which determines the steps that it takes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum CoordinatorMode {
-    /// The errand, `galera-ctl bootstrap` or a restore. Runs all steps and retries. `during_maintenance` allows a
-    /// forced bootstrap in maintenance mode.
+    /// A run that an operator started: the errand, `galera-ctl bootstrap` or a restore. Runs all steps and retries.
+    /// `during_maintenance` allows a forced bootstrap in maintenance mode.
     Operator { during_maintenance: bool },
     /// Polls once, and reports what an operator's run would do.
     DryRun,
@@ -104,7 +104,7 @@ pub struct CoordinatorContext<'a> {
     pub timeouts: CoordinatorTimeouts,
     /// Time elapsed since the coordinator started.
     pub now: Duration,
-    /// An unused ID for the next attempt.
+    /// An unused operation ID, under which the next attempt fences the members.
     pub operation_id: Uuid,
     /// ID and creation time for the epoch that a bootstrap would start.
     pub epoch_stamp: EpochStamp,
@@ -224,7 +224,7 @@ impl Coordinator {
         &self.mode
     }
 
-    /// Returns the part of the operator's choice that is still valid.
+    /// Returns the operator's forced bootstrap, as far as it has not expired.
     pub fn forced_bootstrap(&self) -> Option<&ForcedBootstrap> {
         self.force.as_ref()
     }

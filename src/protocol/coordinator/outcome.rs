@@ -6,20 +6,20 @@ use crate::rules::bootstrap::{BootstrapProof, BootstrapRefused};
 /// The final result of a bootstrap run.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum CoordinatorOutcome {
-    /// This many members, which are all that are configured, are Synced in one primary component.
+    /// All configured members are Synced in one primary component. Holds their number.
     Healthy(u32),
     /// A primary component exists, so nothing is bootstrapped, but some members have not joined it.
     PrimaryExists { primary: Vec<String>, unsynced: Vec<String> },
-    /// The stop timeout has expired, and the described activity is in progress. The activity may be recent: a failed
+    /// The run timed out (stop timeout) while waiting for the described activity. The activity may be recent: a failed
     /// join does not restart the timeout, or a joiner in a crash loop could prolong the run forever.
     WaitTimedOut(String),
     /// Dry run: the run would wait for the described activity.
     WouldWait(String),
     /// Dry run: the run would bootstrap with this proof.
     WouldBootstrap(Box<BootstrapProof>),
-    /// No proof holds. No member was fenced.
+    /// The bootstrap was refused because no proof shows a member to be safe to bootstrap. No member was fenced.
     NoProof(BootstrapRefused),
-    /// Maintenance mode is on, for the given reason.
+    /// The bootstrap was refused because maintenance mode is on, for the given reason.
     BlockedByMaintenance(String),
     /// A member did not accept the maintenance override, for the given reason.
     OverrideFailed(String),
@@ -27,11 +27,11 @@ pub enum CoordinatorOutcome {
     OtherCoordinator(CoordinatorIdentity),
     /// The coordinator that this run followed has finished with this result.
     Followed { owner: String, exit_code: u8, message: String },
-    /// The run ended with its own attempt.
+    /// The run made its own bootstrap attempt, which ended with this outcome.
     Attempted(AttemptOutcome),
     /// All attempts failed. Holds the cause of the last failure.
     AttemptsExhausted(RetryCause),
-    /// The wait of [`super::CoordinatorMode::AwaitJoiners`] has ended.
+    /// A run in [`super::CoordinatorMode::AwaitJoiners`] has finished waiting for the joining members.
     JoinersAwaited,
     /// An external client's request was refused with this message. Nothing was changed.
     ExternalRequestRefused(String),
@@ -54,19 +54,20 @@ pub enum RetryCause {
     CoordinatorGone(String),
 }
 
-/// Progress of a bootstrap run that its commands do not show.
+/// A progress event of a bootstrap run, to report to the operator. Covers what the run's commands do not show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CoordinatorEvent {
-    /// The cluster may have served clients since the operator's choice, so no member is excluded any more.
+    /// The operator's consent to exclude members has expired, because the cluster may have served clients since.
     ForceExpired,
     Following(CoordinatorIdentity),
     /// The run waits for the described activity before it decides.
     Waiting(String),
-    /// The listed members are in the primary component, but are donating or are desynced for a backup.
+    /// The run waits for the listed members, which are in the primary component but are donating or are desynced for a
+    /// backup.
     WaitingForDonors(Vec<String>),
     /// A primary component exists, and the listed members are joining it.
     WaitingForJoiners(Vec<String>),
-    /// A proof holds, and an attempt follows.
+    /// The run has found a bootstrap proof, and starts an attempt next.
     AttemptPlanned,
     JointBootstrapAborted(JointBootstrapFailure),
     /// An attempt failed. The last one is followed by one more poll, because its command may have succeeded with only

@@ -27,7 +27,7 @@ pub(super) enum PollReason {
     Start,
     /// The previous poll showed an activity that must end first.
     Waiting,
-    /// A member has failed to join. Waiting for it again would never end.
+    /// The run polls again after a member failed to join. It does not wait for joiners again, as that would never end.
     JoinFailed,
 }
 
@@ -130,7 +130,8 @@ impl Coordinator {
         }
     }
 
-    /// Returns the outcome if the cluster has a primary component or is busy, there is no proof, or this is a dry run.
+    /// Returns the outcome of a run that ends without a bootstrap attempt: the cluster has a primary component or is
+    /// busy, there is no proof, or this is a dry run.
     fn outcome_without_attempt(
         &self,
         plan: BootstrapPlan,

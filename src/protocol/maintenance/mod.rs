@@ -217,8 +217,8 @@ pub fn check_maintenance_allows_start(
     )
 }
 
-/// Returns `Operator` if the member has a maintenance override. An override covers only that member, so it must not be
-/// used to allow a cluster-wide bootstrap.
+/// Returns who counts as the initiator of a member's action: `Operator` if the member has a maintenance override. An
+/// override covers only that member, so it must not be used to allow a cluster-wide bootstrap.
 fn initiator_for(gate: Option<&OverrideAndCooldownStatus>) -> ActionInitiator {
     let has_override = gate.is_some_and(|s| s.override_owner.is_some());
     if has_override { ActionInitiator::Operator } else { ActionInitiator::Automatic }

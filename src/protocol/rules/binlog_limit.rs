@@ -24,7 +24,7 @@ pub struct BinlogFile {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BinlogPurge {
     Purge(String),
-    /// Purge, although the archive lacks some of the files.
+    /// Purge the binary logs before the named file, although the archive lacks some of them.
     PurgeUnarchived(String),
     /// Keep all files, because the oldest one has not been archived.
     AwaitArchive,

@@ -14,7 +14,7 @@ pub enum DataRank {
     AccountsLost,
 }
 
-/// Returns a member's rank, according to its own agent.
+/// Returns how a member's data compares with that of the other members, according to its own agent.
 pub fn data_rank(observation: &Observation) -> DataRank {
     let status = &observation.consistency;
     if status.admin_account_missing {

@@ -120,7 +120,7 @@ fn restrict_to_best_rank(
     }
 }
 
-/// Selects donors by their data, and leaves out the blocked ones.
+/// Selects donors by their MariaDB series and tables, and leaves out those that cannot send a state transfer now.
 fn select_unblocked_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> DonorSelection {
     let selection = select_donors_by_data(joiner_series, peers);
     let reachable = || peers.iter().filter_map(PeerStatus::observation);

@@ -50,7 +50,7 @@ impl ViewMembership {
     }
 }
 
-/// Reason why a crashed server is left to Galera's timeout.
+/// Reason why a crashed server is not evicted from the view, so that the survivors wait for Galera's timeout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EvictionRefused {
     Arbitrator,

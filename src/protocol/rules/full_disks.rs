@@ -40,7 +40,8 @@ pub fn find_full_disks_that_delay_start(own: &Observation, others: &[PeerStatus]
     (!full.is_empty() && may_start && is_waiting_with_space(own) && are_all_full_or_waiting(others)).then_some(full)
 }
 
-/// Returns true if the disk of `own` is full, and no peer can accept writes until that changes.
+/// Returns whether `own` may stop to get a larger disk: its disk is full, and no peer can accept writes until that
+/// changes.
 pub fn may_stop_for_larger_disk(own: &Observation, others: &[PeerStatus]) -> bool {
     own.host.is_disk_full() && are_all_full_or_waiting(others)
 }

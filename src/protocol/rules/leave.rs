@@ -211,7 +211,8 @@ impl fmt::Display for OnlyCopyReason {
 /// Reason why a reachable peer is not serving.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PeerUnhealthyReason {
-    /// Holds `wsrep_local_state_comment`, and whether the peer is in the primary component.
+    /// The peer's wsrep state does not let it serve. Holds `wsrep_local_state_comment`, and whether the peer is in the
+    /// primary component.
     WsrepState(String, bool),
     /// The peer reports no wsrep status. Holds its supervisor's status message.
     SupervisorActivity(String),
@@ -375,14 +376,14 @@ pub fn check_leave(
     Ok(LeaveAllowed::PeersServing(others.serving))
 }
 
-/// Orders members that BOSH deletes in parallel. If two leave at the same moment, Galera can count both as failed, and
-/// the remaining member loses quorum.
+/// Returns whether `peer` must leave before `own` when BOSH deletes both in parallel. If two leave at the same moment,
+/// Galera can count both as failed, and the remaining member loses quorum.
 fn is_deleted_first(peer: &Observation, own: &Observation) -> bool {
     let is_stopping = peer.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Stopping);
     peer.being_deleted && peer.process.is_some() && (is_stopping || peer.member.name > own.member.name)
 }
 
-/// Decides for a member of the primary component whose configured peers have all left or never joined.
+/// Checks whether a member of the primary component may stop when its configured peers have all left or never joined.
 fn check_last_member_leave(
     own: &Observation,
     peers: &[PeerStatus],
@@ -477,7 +478,7 @@ fn only_copy_refusal(own: &Observation, others: &[PeerStatus]) -> Option<LeaveRe
     Some(LeaveRefused::OnlyCopy { position: own.position_status.clone(), reason: Box::new(reason) })
 }
 
-/// Decides for a member that does not report a primary component. If it is a joiner, it has a vote all the same.
+/// Checks whether a member that does not report a primary component may stop. A joiner has a vote all the same.
 fn check_joiner_leave(own: &Observation, others: &[PeerStatus]) -> Result<LeaveAllowed, LeaveRefused> {
     let observed = || others.iter().filter_map(PeerStatus::observation);
     let is_starting = own.wsrep.is_none() && own.process.as_ref().is_some_and(|p| !p.is_offline_run);

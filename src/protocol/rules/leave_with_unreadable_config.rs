@@ -39,7 +39,8 @@ impl fmt::Display for UnconfiguredLeaveRefused {
     }
 }
 
-/// Allows the stop if nothing is running and no data is about to be deleted.
+/// Checks whether a member without a usable configuration may stop: only if nothing is running and no data is about to
+/// be deleted.
 pub fn check_unconfigured_leave(member: UnconfiguredMember) -> Result<(), UnconfiguredLeaveRefused> {
     if member.is_being_deleted && member.has_datadir {
         Err(UnconfiguredLeaveRefused::MayBeLastCopy)

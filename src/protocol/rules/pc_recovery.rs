@@ -53,8 +53,8 @@ pub enum PcRecoveryDecision {
 /// Reason why PC recovery cannot start now. A leading `String` field is the name of the member concerned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PcRecoveryBlocked {
-    /// The members that are reachable and have an epoch history (first field) are not a majority of all members (second
-    /// field).
+    /// Too few members are reachable and have an epoch history. Holds their number and the number of all members, of
+    /// which they must be a majority.
     NoMajority(usize, usize),
     /// A member is fenced. Holds its name and the fence's owner.
     Fenced(String, String),

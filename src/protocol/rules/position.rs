@@ -57,7 +57,7 @@ pub struct DatadirInspection {
     pub position_status: PositionStatus,
     pub suspicion: DataSuspicion,
     pub last_run: LastRunEvidence,
-    /// `Some` if the member was bootstrapped manually and no epoch records it. The inner value is the bootstrap
+    /// A manual bootstrap of this member that no epoch records, if there was one. The inner value is the bootstrap
     /// position, if the error log shows it.
     pub unrecorded_bootstrap: Option<Option<Position>>,
     /// True if the synthetic view of a joint bootstrap is still on disk and that start never formed a primary
@@ -108,37 +108,37 @@ pub enum DataSuspicion {
 /// Evidence about the last run of `mariadbd`, gathered from the error log and the data directory.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LastRunEvidence {
-    /// The log shows that inconsistency voting evicted the member.
+    /// Whether the log shows that inconsistency voting evicted the member.
     pub inconsistent: bool,
-    /// The log shows that the supervised run completed its state transfer, so a zeroed `grastate.dat` has another
-    /// cause.
+    /// Whether the log shows that the supervised run completed its state transfer. If so, a zeroed `grastate.dat` has
+    /// another cause.
     pub join_completed: bool,
     /// PID of the last run in the error log, if the log shows one.
     pub pid: Option<i32>,
-    /// The log shows that the server was started as a new cluster.
+    /// Whether the log shows that the server was started as a new cluster.
     pub bootstrapped: bool,
-    /// The log shows that the server was started as a new cluster, and the member state has no record of its PID.
+    /// Whether the log shows a start as a new cluster by a process whose PID the member state has not recorded.
     pub bootstrap_unrecorded: bool,
-    /// The last run was a join started by the supervisor, and the log shows no bootstrap. This explains a single-member
-    /// view: peers that leave gracefully can leave a joiner alone in the primary component, even before its state
-    /// transfer.
+    /// Whether the last run was a join started by the supervisor, with no bootstrap in the log. This explains a
+    /// single-member view: peers that leave gracefully can leave a joiner alone in the primary component, even before
+    /// its state transfer.
     pub supervised_join: bool,
-    /// The log shows that the supervised run received an IST, which is applied like ordinary commits.
+    /// Whether the log shows that the supervised run received an IST, which is applied like ordinary commits.
     pub received_ist: bool,
-    /// The last run in the log is not the process that the supervisor started, so it may have been started manually.
+    /// Whether the last run in the log is not the process that the supervisor started, and so may be a manual start.
     pub ran_unsupervised: bool,
-    /// The log shows that InnoDB shut down completely in the supervised run.
+    /// Whether the log shows that InnoDB shut down completely in the supervised run.
     pub clean_shutdown: bool,
     /// Hash of the data files' names, sizes and mtimes; `None` if not computed.
     pub fingerprint: Option<DatadirFingerprint>,
-    /// The log of the pending join's own run shows an SST.
+    /// Whether the log of the pending join's own run shows an SST.
     pub received_sst: bool,
     /// The VM's current boot ID, if known.
     pub boot_id: Option<Uuid>,
-    /// The data directory contains the working directory of a mariabackup SST, which is created before any data is
-    /// removed.
+    /// Whether the data directory contains the working directory of a mariabackup SST, which is created before any data
+    /// is removed.
     pub has_sst_leftovers: bool,
-    /// The data files are not the ones that the member had when it was last Synced.
+    /// Whether the data files were replaced since the member was last Synced.
     pub datadir_replaced: bool,
 }
 

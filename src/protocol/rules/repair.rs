@@ -11,8 +11,8 @@ use super::donor_selection::donor_block_reason;
 use super::join::JoinAllowed;
 use crate::types::observation::{Observation, PeerStatus};
 
-/// A donor may overwrite the oldest part of its gcache between the poll and the joiner's request, so this fraction
-/// (1/n) of the cached write sets does not count.
+/// The safety margin for an IST: the oldest 1/n of a donor's cached write sets do not count as available. The donor may
+/// overwrite that part of its gcache between the poll and the joiner's request.
 const GCACHE_MARGIN_DIVISOR: u64 = 10;
 
 /// Reason why the member that an operator named cannot be the donor of a repair.
@@ -52,7 +52,8 @@ pub fn check_repair_source<'a>(
     }
 }
 
-/// Tightens the result of the join rule for a member whose copy may be the only correct one.
+/// Changes an allowed join to quarantine the data first if the member's copy may be the only correct one and an SST
+/// could overwrite it.
 ///
 /// An IST keeps the data and an SST overwrites it, and Galera chooses between them after `mariadbd` has started. So the
 /// data is quarantined unless every member of the primary component can send an IST.

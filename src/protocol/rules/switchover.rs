@@ -104,7 +104,8 @@ pub fn has_failover_target(others: &[PeerStatus]) -> bool {
     check_no_split_brain(others).is_ok() && others.iter().filter_map(PeerStatus::observation).any(can_take_clients)
 }
 
-/// Returns the healthy candidate that should catch up with the writer first, and its seqno.
+/// Returns the best successor to the writer, and its seqno: of the healthy candidates with the best data rank, the one
+/// with the highest seqno, which should catch up first.
 pub fn most_advanced_successor(candidates: &[PeerStatus]) -> Option<(&Member, u64)> {
     let policy = HealthPolicy { available_when_donor: true, ..STRICT_HEALTH_POLICY };
     let healthy = candidates.iter().filter_map(|peer| {

@@ -94,7 +94,7 @@ pub struct BootstrapIntent {
     pub participation: JointParticipation,
 }
 
-/// The part that the member which stores a [`BootstrapIntent`] has in that bootstrap.
+/// This member's role in the bootstrap that a stored [`BootstrapIntent`] announces.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum JointParticipation {

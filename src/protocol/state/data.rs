@@ -20,7 +20,8 @@ pub struct DataState {
     /// flushed. A start can raise it to a position that the disk has already lost.
     #[serde(deserialize_with = "Option::deserialize")]
     pub durable_position: Option<Position>,
-    /// Set when an SST begins writing the data directory, and cleared once the supervisor has synced the files.
+    /// An SST whose files may not be on disk yet. Set when it begins writing the data directory, and cleared once the
+    /// supervisor has synced the files.
     #[serde(deserialize_with = "Option::deserialize")]
     pub unsynced_sst: Option<UnsyncedSst>,
     /// Identity of the data files when the member was last Synced, used to detect a manually replaced data directory.
@@ -30,7 +31,8 @@ pub struct DataState {
     /// Whether Galera's inconsistency voting evicted this member, which must then not join or bootstrap automatically.
     /// Cleared at Synced, when a local bootstrap is committed, and when an unreadable state is rebuilt.
     pub inconsistent: bool,
-    /// Cleared by the same events as `inconsistent`.
+    /// The record that this member refused to join a primary component that lacks some of its data. Cleared by the same
+    /// events as `inconsistent`.
     #[serde(deserialize_with = "Option::deserialize")]
     pub divergence: Option<Divergence>,
 }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 /// The join that is planned or in progress. Reset once the member has the cluster's full state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct JoinState {
-    /// Set before `mariadbd` starts. After a crash it shows that a state transfer may have modified the data directory.
+    /// The join that has not completed, recorded before `mariadbd` starts. After a crash it shows that a state transfer
+    /// may have modified the data directory.
     #[serde(deserialize_with = "Option::deserialize")]
     pub pending: Option<PendingJoin>,
     /// The only member that may be this member's donor, as named in `galera-ctl repair`.

@@ -13,7 +13,8 @@ pub struct LastViewState {
     /// members and this member's gcomm UUID.
     #[serde(deserialize_with = "Option::deserialize")]
     pub view: Option<SavedView>,
-    /// Set at Synced. Shows that the member has every commit of the members that left before the checkpoint's view.
+    /// The checkpoint which shows that the member has every commit of the members that left before the checkpoint's
+    /// view. Set at Synced.
     #[serde(deserialize_with = "Option::deserialize")]
     pub apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
     /// Whether the member left the view gracefully, in which case the others may have kept quorum and committed more.

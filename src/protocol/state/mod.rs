@@ -38,24 +38,25 @@ pub use self::origin::OriginRecords;
 use crate::types::cluster_topology::Member;
 use crate::types::epoch::{Epoch, EpochHistory};
 
-/// The persisted fields of a [`MemberState`], grouped by the question that they answer.
+/// The persisted fields of a [`MemberState`], grouped by topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MemberStateFields {
     /// All epochs known to this member, oldest first. Each of them reached a primary component, or may have: a
     /// bootstrap that was started counts even if no probe saw it succeed. Extended by a local bootstrap, and replaced
     /// by the cluster's history when a join starts and at Synced.
     pub epoch_history: EpochHistory,
-    /// Is a bootstrap in progress?
+    /// The bootstraps that are announced or in progress.
     pub bootstrap: BootstrapState,
-    /// Is a join in progress?
+    /// The join that is planned or in progress.
     pub join: JoinState,
-    /// Can the local data be trusted?
+    /// The facts that show whether the local data can be trusted.
     pub data: DataState,
-    /// Was there a manual bootstrap?
+    /// The last recorded process and view, used to detect a manual bootstrap.
     pub origin: OriginRecords,
-    /// Could the cluster have continued without this member?
+    /// The last primary view and how this member left it, which show whether the cluster could have continued without
+    /// it.
     pub last_view: LastViewState,
-    /// Which other members may have data?
+    /// The records of which other members may have data.
     pub peers: PeerRecords,
     pub integrity: StateIntegrity,
 }
@@ -108,13 +109,13 @@ pub struct CleanShutdown {
 #[derive(Debug, Clone)]
 pub struct SyncedMemberSnapshot {
     pub position: Position,
-    /// `None` if the error log shows no SST.
+    /// The received SST, whose files may not be on disk yet; `None` if the error log shows no SST.
     pub sst: Option<UnsyncedSst>,
     /// Contents of `gvwstate.dat`.
     pub view: Option<SavedView>,
     pub gcomm_uuid: Option<Uuid>,
     pub pid: Option<i32>,
-    /// Set if a causal read confirmed that all write sets before a view are applied.
+    /// The checkpoint for a view whose earlier write sets are all applied, if a causal read confirmed that.
     pub apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
     /// The members of the current primary component.
     pub members: Vec<MemberNameAndInstanceId>,

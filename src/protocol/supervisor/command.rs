@@ -71,7 +71,7 @@ pub enum SupervisorCommand {
     PrepareDatadir,
     /// Determines the position of the data, with `--wsrep-recover` if necessary. Reports `PositionRecovered`.
     RecoverPosition(Box<MemberState>),
-    /// Makes a running or future `PrepareDatadir` or `RecoverPosition` end early.
+    /// Cancels a running or future `PrepareDatadir` or `RecoverPosition`.
     CancelOfflineWork,
     /// Hashes the names, sizes and mtimes of the data files. Returns `Fingerprinted`.
     FingerprintDatadir(Box<PlannedStart>),

@@ -46,7 +46,7 @@ impl Supervisor {
         Ok((effects, AfterEffects::ConfirmAbandon(message)))
     }
 
-    /// Replies once the abandoned data is gone, and lets the member rejoin even in maintenance mode.
+    /// Replies to an abandon request once the data is gone, and lets the member rejoin even in maintenance mode.
     pub(super) fn confirm_abandon(&mut self, message: &str) {
         self.maintenance_gate.grant_override("galera-ctl rejoin", self.now + MAX_OVERRIDE_DURATION);
         self.reply(ControlReply::done(message));

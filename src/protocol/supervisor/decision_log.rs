@@ -17,7 +17,7 @@ pub(super) fn summarize_decision(decision: &StartDecision) -> (LogLevel, String)
     }
 }
 
-/// Returns `Error` for a wait that only an operator can end, and `Warn` for one that may need an operator.
+/// Returns the log level for a wait: `Error` if only an operator can end it, and `Warn` if it may need an operator.
 pub(super) fn wait_level(wait: &WaitReason) -> LogLevel {
     match wait {
         WaitReason::SplitBrain(_) | WaitReason::DonorsOnNewerSeries(_) | WaitReason::DonorDisksFull(_) => {

@@ -31,7 +31,8 @@ use crate::types::process_and_crashes::{ProcessId, ServerProcess};
 pub enum SupervisorEvent {
     /// The supervisor's process has started.
     Started,
-    /// Runs the timers that are due. The executor sends it after each queued event, and at the next wakeup time.
+    /// A timer tick, on which the supervisor runs the timers that are due. The executor sends it after each queued
+    /// event, and at the next wakeup time.
     Tick,
     /// The supervisor received SIGTERM or SIGINT.
     Terminate,
@@ -51,7 +52,7 @@ pub enum SupervisorEvent {
     QuarantineFinished(Result<PathBuf, QuarantineError>),
     PeersPolled(Vec<PeerStatus>),
     SelfObserved(Box<PollSnapshot>),
-    /// The fingerprint is `None` if the data directory could not be read.
+    /// The data directory's fingerprint for a planned start; `None` if the directory could not be read.
     Fingerprinted(Option<DatadirFingerprint>, Box<PlannedStart>),
     /// The result of an fsync of the data directory, with the time that it took.
     SstFsyncFinished(Result<Duration, String>),
@@ -150,7 +151,7 @@ pub struct ServerSample {
     pub disk_io_bytes: u64,
     /// Bytes written by the joiner's state transfer scripts; `None` if no script is running.
     pub received_bytes: Option<u64>,
-    /// `None` unless the member is a donor and runs a state transfer script.
+    /// A measurement of the outgoing state transfer. `None` unless the member is a donor and runs a transfer script.
     pub donation: Option<OutgoingTransferSample>,
     /// Whether the client port was checked, and has no listener.
     pub is_client_port_closed: bool,
@@ -174,7 +175,7 @@ pub struct PositionRecoveryResult {
     pub grastate: FileState<Grastate>,
     /// Contents of `gvwstate.dat` after the recovery.
     pub saved_view: FileState<SavedView>,
-    /// Used if the recovery reveals a manual bootstrap.
+    /// ID and creation time for the new epoch, used if the recovery reveals a manual bootstrap.
     pub epoch_stamp: EpochStamp,
 }
 
@@ -200,23 +201,24 @@ pub struct PrimaryOriginFindings {
     pub origin: PrimaryOrigin,
     /// Current members of the primary component.
     pub members: Vec<MemberNameAndInstanceId>,
-    /// `None` unless a causal read confirmed that all transactions before the current view are applied.
+    /// The current view and the position applied in it. `None` unless a causal read confirmed that all transactions
+    /// before that view are applied.
     pub apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
     /// The position of the last bootstrap in the error log. Read only after a manual bootstrap.
     pub logged_bootstrap_position: Option<Position>,
     pub process: Option<ServerProcess>,
     pub datadir_identity: Option<DatadirIdentity>,
-    /// Used if the component needs a new epoch.
+    /// ID and creation time for a new epoch, used if the component needs one.
     pub epoch_stamp: EpochStamp,
 }
 
 /// A slow step of the last probe before a stop. Each step extends the probe's timeout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FinalProbeStep {
-    /// The error log indicates that only joiners would remain, so a slow SQL answer is worth waiting for.
+    /// The probe waits longer for a slow SQL answer, because the error log indicates that only joiners would remain.
     IsolationExpected,
     PollingPeers,
-    /// Only joiners and this many arbitrators would remain in the component.
+    /// The server must isolate itself, because only joiners and this many arbitrators would remain in the component.
     IsolationNeeded {
         arbitrators: u32,
     },

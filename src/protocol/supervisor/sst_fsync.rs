@@ -54,13 +54,13 @@ impl SstFsyncTracker {
 }
 
 impl Supervisor {
-    /// Returns the record for SST data that is written now.
+    /// Returns the member state record that marks SST data written now as not yet flushed to disk.
     pub(super) fn current_sst(&self) -> UnsyncedSst {
         UnsyncedSst::written_in(self.settings.boot_id.filter(|_| self.sst_fsync.progress != FsyncProgress::Failed))
     }
 
-    /// Returns [`Self::current_sst`] if a join is pending and the error log shows a received SST. This catches an SST
-    /// that was too quick to be seen in progress.
+    /// Returns the record of unflushed SST data if a join is pending and the error log shows a received SST. This
+    /// catches an SST that was too quick to be seen in progress.
     pub(super) fn logged_sst(&self, local: &LocalSnapshot) -> Option<UnsyncedSst> {
         (self.member_state.join.pending.is_some() && has_received_sst(&local.error_log)).then(|| self.current_sst())
     }

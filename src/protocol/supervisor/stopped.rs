@@ -34,7 +34,7 @@ const FAST_POLL_WINDOW: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct RecoveredData {
     pub(super) position_status: PositionStatus,
-    /// Set if the data is behind a position that this member had reached earlier.
+    /// The loss of commits that the recovery found, if the data is behind a position that this member had reached.
     pub(super) regression: Option<PositionRegression>,
     pub(super) tables_without_files: Vec<String>,
     /// Number of consecutive position recoveries that failed for a reason that may be temporary.
@@ -278,8 +278,8 @@ impl Supervisor {
         }
     }
 
-    /// Fingerprinting many files is slow, and a start must never rest on a stale poll. In that case the fingerprint is
-    /// kept for the next poll.
+    /// Carries out a planned start once the data directory is fingerprinted. If that was slow, keeps the fingerprint
+    /// for the next poll instead, because a start must never rest on a stale poll.
     pub(super) fn on_fingerprinted(&mut self, fingerprint: Option<DatadirFingerprint>, start: &PlannedStart) {
         match &mut self.stage {
             SupervisorStage::Waiting(wait) if fingerprint.is_some() && self.now > start.decided_at + POLL_INTERVAL => {

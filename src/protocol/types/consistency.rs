@@ -5,7 +5,8 @@
 use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// What one member's agent knows about differences in the cluster. Persisted, so that it survives restarts.
+/// The differences in definitions and rows between members that one member's agent knows of. Persisted, so that they
+/// survive restarts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsistencyStatus {
     /// The first few differences of each kind and grouping of members. Observations are sent every second, so they

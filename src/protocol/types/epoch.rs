@@ -45,7 +45,7 @@ pub struct Epoch {
     /// different name, so a forced bootstrap changes it to keep the excluded members out.
     #[serde(deserialize_with = "Option::deserialize")]
     pub group_name: Option<String>,
-    /// Set if this epoch started from a backup that an operator restored.
+    /// The backup restore that this epoch started from, if an operator restored one.
     #[serde(deserialize_with = "Option::deserialize")]
     pub restore: Option<RestoreRecord>,
 }

@@ -182,7 +182,7 @@ pub struct BootstrapRequest {
     pub excluded: Vec<ExcludedMember>,
     /// The epoch history that the new epoch extends, merged from the reachable members.
     pub epochs: EpochHistory,
-    /// Set if other members start together with the bootstrapped one.
+    /// The participants of the joint bootstrap, if other members start together with the bootstrapped one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joint_bootstrap: Option<JointBootstrap>,
 }

@@ -63,7 +63,7 @@ impl From<MaintenanceScope> for String {
 pub enum MaintenanceModeState {
     Off {
         ended_by: String,
-        /// Unix time in seconds.
+        /// End of the maintenance, as Unix time in seconds.
         ended_at: u64,
     },
     On {
@@ -250,7 +250,7 @@ impl MaintenanceRecords {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalMaintenanceRecords {
     pub records: MaintenanceRecords,
-    /// Set if the records cannot be read. Maintenance mode is then treated as on.
+    /// The error from reading the records, if that failed. Maintenance mode is then treated as on.
     pub read_error: Option<String>,
     pub read_at_unix_secs: u64,
 }

@@ -18,7 +18,7 @@ pub enum PositionStatus {
     Empty,
     Unknown {
         reason: UnknownPositionReason,
-        /// Explanation for the operator.
+        /// Explanation for the operator of why the position is unknown.
         detail: String,
         /// A position that the member's commits do not exceed, confirmed by two sources. It is enough to report the
         /// possible loss, but a bootstrap from it must be forced by an operator.

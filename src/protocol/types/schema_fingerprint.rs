@@ -11,8 +11,8 @@ use crate::format::format_names;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SchemaSummary {
     pub fingerprint: String,
-    /// Fingerprints are comparable only within one server version, because versions may describe the same column
-    /// differently.
+    /// Version of the server that the fingerprint was taken on. Fingerprints are comparable only within one version,
+    /// because versions may describe the same column differently.
     pub server_version: String,
     /// The first seqno at which the schema is known to have had this fingerprint.
     pub first_seqno: u64,

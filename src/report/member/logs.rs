@@ -10,7 +10,7 @@ use galera::timestamp::Timestamp;
 
 use super::{CHUNK_BYTES, CollectionStopped, MaskingChunkEmitter, ReportWindowAndLimit};
 
-/// Log lines are truncated to this length.
+/// Maximum length of a log line in a report. Longer lines are truncated.
 const MAX_LINE_BYTES: u64 = 16 * 1024;
 /// Limit on the data read from one compressed log, after decompression.
 const MAX_DECOMPRESSED_BYTES: u64 = 512 * 1024 * 1024;

@@ -5,9 +5,10 @@ use serde_json::Value;
 
 /// Replacement text for a masked secret.
 pub const MASK: &str = "(masked)";
-/// A value is treated as secret if its name contains one of these substrings, ignoring case.
+/// Substrings that mark a name as that of a secret value. Case is ignored.
 const SECRET_NAME_PARTS: [&str; 5] = ["passw", "secret", "key", "token", "auth"];
-/// Known secrets shorter than this are masked only by name, because they would match too much unrelated text.
+/// Minimum length of a known secret that is masked wherever it appears. Shorter ones are masked only by name, because
+/// they would match too much unrelated text.
 const MIN_SECRET_CHARS: usize = 5;
 
 /// Masks passwords, tokens and private keys in text, configuration files, JSON and command lines.
@@ -203,7 +204,8 @@ fn find_closing_quote(text: &str, quote: char) -> usize {
     text.len()
 }
 
-/// Like [`find_closing_quote`], for a string delimited by `sign`, a quote preceded by backslashes.
+/// Returns the offset just past the closing `sign`, a quote preceded by backslashes, or the text's length if there is
+/// none. Compare [`find_closing_quote`].
 fn find_escaped_closing_quote(text: &str, sign: &str) -> usize {
     let ends = text.match_indices(sign).find(|(at, _)| !text.get(..*at).is_some_and(|before| before.ends_with('\\')));
     ends.map_or(text.len(), |(at, sign)| at + sign.len())

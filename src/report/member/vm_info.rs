@@ -55,7 +55,7 @@ fn list_tcp_sockets() -> Vec<String> {
         "LISTEN",
         "CLOSING",
     ];
-    /// Limit per address family, because a busy server can have very many sockets.
+    /// Maximum number of sockets listed per address family, because a busy server can have very many.
     const MAX_SOCKETS: usize = 2000;
     let mut lines = vec!["state        local                          remote".to_owned()];
     for file in ["/proc/net/tcp", "/proc/net/tcp6"] {

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// Periodically writes a small file on a background thread, which can safely hang with the disk.
+/// Checks that a directory is writable by periodically writing a small file. The write runs on a background thread,
+/// which can safely hang with the disk.
 ///
 /// Galera does not detect a frozen or very slow disk, which stalls the whole cluster. A full disk fails statements that
 /// need a temporary file.
@@ -70,7 +71,8 @@ impl DiskWriteProbe {
     }
 
     fn write_probe_file(&self, dir: &Path) {
-        /// Large enough to fail on a full file system, which may still accept a very small file.
+        /// Contents of the test file. Large enough to fail on a full file system, which may still accept a very small
+        /// file.
         const PROBE_DATA: [u8; 16 * 1024] = [0x70; 16 * 1024];
         let started_at = Instant::now();
         let sync = |file: &std::fs::File| if self.fsync { file.sync_all() } else { Ok(()) };

@@ -65,7 +65,7 @@ fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>) -> DiskUsage {
 
 /// Returns the space allocated for a file or a directory tree. Does not follow symlinks.
 fn allocated_bytes(entry: &DirEntry) -> u64 {
-    /// The unit of `st_blocks`.
+    /// Size in bytes of the blocks that `st_blocks` counts.
     const BLOCK_BYTES: u64 = 512;
     match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => readable_entries(&entry.path()).map(|e| allocated_bytes(&e)).sum(),

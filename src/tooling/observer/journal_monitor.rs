@@ -18,7 +18,7 @@ use serde_json::json;
 use super::oom_and_swap;
 
 const MIN_READ_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval between journal reads is the last read's duration times this factor, which limits the load.
+/// Ratio of the interval between journal reads to the last read's duration. Limits the load.
 const INTERVAL_TO_DURATION_RATIO: u32 = 200;
 const MAX_READ_INTERVAL: Duration = Duration::from_secs(30);
 

@@ -64,7 +64,7 @@ struct WriteStallCache {
     last: SessionSummary,
 }
 
-/// The facts that the agent takes from the process list.
+/// The write stall, if any, and the number of client connections, as found in the process list.
 #[derive(Debug, Clone, Default)]
 struct SessionSummary {
     stall: Option<WriteStall>,

@@ -9,7 +9,7 @@ use protocol::types::observation::PeerPortProbes;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Probe results older than this are discarded, because the next round must be hanging, usually on DNS.
+/// Maximum age of port probe results. Older ones are discarded, because the next round must be hanging, usually on DNS.
 const MAX_RESULT_AGE: Duration = Duration::from_secs(15);
 
 /// Probes the peers' ports on a background thread. A powered-off VM takes seconds to detect and a dead DNS server

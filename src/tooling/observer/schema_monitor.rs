@@ -13,13 +13,13 @@ use protocol::types::schema_fingerprint::SchemaSummary;
 
 use crate::unsupported_tables;
 
-/// Shortest time between two scans of an agent, and the usual one unless there are thousands of tables.
+/// Minimum interval between the agent's schema scans, and the usual one unless there are thousands of tables.
 pub const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
-/// The scan interval is this factor times the shorter of the last two scan durations. A single slow scan may only have
+/// Ratio of the schema scan interval to the shorter of the last two scan durations. A single slow scan may only have
 /// hit a stall.
 const INTERVAL_TO_DURATION_RATIO: u32 = 50;
 const MAX_SCAN_INTERVAL: Duration = Duration::from_secs(3600);
-/// Checksums the schema from InnoDB's data dictionary, which locks no tables.
+/// SQL query that checksums the schema from InnoDB's data dictionary, which locks no tables.
 ///
 /// Never use `information_schema.COLUMNS` here: it prepares every view, and runs client-defined functions with the
 /// caller's privileges. Full-text index tables are excluded because their names contain IDs that differ between

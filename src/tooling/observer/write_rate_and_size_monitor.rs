@@ -13,8 +13,8 @@ use operations::write_rate::WriteRateMeter;
 use protocol::types::forecast_measurements::ForecastMeasurements;
 
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
-/// The status query is skipped if the observation has already taken this long, because health checks and decisions wait
-/// for it.
+/// Time spent on an observation after which its status query is skipped, because health checks and decisions wait for
+/// the observation.
 const SLOW_OBSERVATION_THRESHOLD: Duration = Duration::from_secs(1);
 /// Age at which the last status sample from the server is discarded.
 const STALE_AFTER: Duration = Duration::from_secs(60);
@@ -29,7 +29,7 @@ pub struct WriteRateAndSizeMonitor {
     last_queried_at: Option<Instant>,
     last_response_at: Option<Instant>,
     last_scanned_at: Option<Instant>,
-    /// Measures the data directory in the background, because it may have many files and the disk may hang.
+    /// Background thread that measures the data directory's size, because it may have many files and the disk may hang.
     scan_thread: Option<JoinHandle<Option<u64>>>,
 }
 

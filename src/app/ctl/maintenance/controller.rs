@@ -32,8 +32,8 @@ use super::{print_refusal, print_usage_error};
 /// Time for which sending records to an unreachable member is retried.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// End times within this many seconds count as equal, because `bosh ssh` can run the command on all instances at
-/// about the same time, and each computes its own.
+/// Maximum difference in seconds at which two maintenance end times count as equal. `bosh ssh` can run the command on
+/// all instances at about the same time, and each computes its own end time.
 const END_TIME_TOLERANCE_SECS: u64 = 60;
 
 /// An operator's request to turn maintenance mode on.

@@ -10,7 +10,7 @@ use protocol::types::cluster_topology::ClusterTopology;
 pub struct RejoinChoices<'a> {
     pub cluster: &'a ClusterTopology,
     pub local_member: &'a str,
-    /// Identifies the member's data in `--abandon-data`; normally its position.
+    /// The ID by which `--abandon-data` names the member's data; normally its position.
     pub data_id: &'a str,
     /// Whether Galera's inconsistency voting evicted this member.
     pub inconsistent: bool,

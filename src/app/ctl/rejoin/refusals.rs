@@ -6,7 +6,7 @@ use protocol::shell_commands::ABANDON_DATA_COMMAND;
 
 /// The reason why `galera-ctl rejoin` refuses to abandon a member's data.
 pub enum RejoinRefused<'a> {
-    /// `--abandon-data` names a different position. Fields: member, actual position, given position.
+    /// `--abandon-data` names a position other than the member's. Fields: member, actual position, given position.
     PositionMismatch(&'a str, &'a str, &'a str),
     /// The disk cannot hold both the quarantined data and an SST. Holds the member's position.
     NoSpaceToQuarantine(&'a str),

@@ -151,7 +151,8 @@ fn members_with_other_schema(peers: &[PeerStatus], local_name: &str, fingerprint
     others.map(|peer| peer.member.name.clone()).collect()
 }
 
-/// `unchanged` holds the members that lack the change; `None` if that is unknown.
+/// Builds the closing message of a schema change, which says where the command must still run. `unchanged` holds the
+/// members that lack the change; `None` if that is unknown.
 fn next_step_message(unchanged: Option<&[String]>) -> String {
     match unchanged {
         None => "Run the same command on each member that does not have this change yet.".into(),

@@ -119,7 +119,8 @@ fn client_options(ca: Option<&str>) -> Result<ClientOptions> {
     Ok(authorities.into_iter().fold(options, ClientOptions::with_root_certificate))
 }
 
-/// Ends the retries before `timeout`, so that the operator sees the store's error instead of a timeout.
+/// Returns the retry settings for a cloud client. Retries end before `timeout`, so that the operator sees the store's
+/// error instead of a timeout.
 fn retry_config(timeout: Duration) -> RetryConfig {
     RetryConfig { retry_timeout: timeout / 2, ..RetryConfig::default() }
 }

@@ -27,7 +27,8 @@ pub(super) struct JointBootstrapAbortTracker {
     progress: Vec<StartupProgressTracker>,
     bootstrap_started_at: Duration,
     abort_started_at: Duration,
-    /// `None` until the first poll, which checks whether the view has formed before any member is stopped.
+    /// Progress in stopping the participants. `None` until the first poll, which checks whether the view has formed
+    /// before any member is stopped.
     stopping: Option<MemberStopTracker>,
     reason: JointBootstrapFailure,
 }
@@ -72,7 +73,8 @@ impl JointBootstrapAbortTracker {
         Some((self.stopping.as_ref()?.next_recipient()?, MemberCommand::StopIfNonPrimary))
     }
 
-    /// Advances to the next recipient. `refusal` is the error if the last stop command failed; it is resent later.
+    /// Records that a stop command was sent, and advances to the next member. `refusal` is the error if the command
+    /// failed; it is resent later.
     pub(super) fn on_command_sent(self, refusal: Option<String>) -> JointBootstrapAbortTracker {
         JointBootstrapAbortTracker { stopping: self.stopping.map(|stopping| stopping.on_command_sent(refusal)), ..self }
     }

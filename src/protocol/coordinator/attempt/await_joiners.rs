@@ -70,8 +70,8 @@ impl StartupProgressTracker {
         self.last_progress_at
     }
 
-    /// Updates the counters. `child` is the PID and startup progress counter of the member's `mariadbd`, if it is
-    /// running.
+    /// Updates the progress counters, and the time of the last progress if they advanced. `child` is the PID and
+    /// startup progress counter of the member's `mariadbd`, if it is running.
     fn advance(self, recovery_progress: u64, child: Option<(i32, u64)>, now: Duration) -> StartupProgressTracker {
         let (pid, server_progress) =
             child.map_or((self.pid, self.server_progress), |(pid, server_progress)| (Some(pid), server_progress));

@@ -223,7 +223,8 @@ impl BootstrapSequence {
         }
     }
 
-    /// Advances after a command was accepted. Returns `None` once the bootstrap command itself has been sent.
+    /// Advances the bootstrap sequence after a member accepted a command. Returns `None` once the bootstrap command
+    /// itself has been sent.
     pub fn on_command_sent(self, now: Duration) -> Option<BootstrapSequence> {
         let step = match &self.step {
             BootstrapStep::SendIntent(queue) => {
@@ -241,7 +242,8 @@ impl BootstrapSequence {
         Some(BootstrapSequence { step, ..self })
     }
 
-    /// Processes a poll. Fails with the index of a member that has not persisted the bootstrap intent in time.
+    /// Advances the bootstrap sequence if a poll shows that the awaited members are ready. Fails with the index of a
+    /// member that has not persisted the bootstrap intent in time.
     pub fn on_poll(
         self,
         cluster: &ClusterTopology,

@@ -48,7 +48,7 @@ impl MemberStopTracker {
         Some(self.recipients.as_ref()?.head)
     }
 
-    /// Advances to the next recipient. `refusal` is the error if the last stop command failed.
+    /// Records that a stop command was sent, and advances to the next member. `refusal` is the error if it failed.
     pub(super) fn on_command_sent(self, refusal: Option<String>) -> MemberStopTracker {
         MemberStopTracker {
             recipients: self.recipients.as_ref().and_then(MemberQueue::advance),
@@ -57,8 +57,8 @@ impl MemberStopTracker {
         }
     }
 
-    /// Processes a poll. Returns `Ok(None)` once all members are stopped, and an error if they make no progress within
-    /// the stop timeout.
+    /// Updates the members still to stop from a poll. Returns `Ok(None)` once all are stopped, and an error if they
+    /// make no progress within the stop timeout.
     pub(super) fn on_poll(
         self,
         fenced: &[usize],

@@ -112,7 +112,8 @@ impl<'a> BootstrapAnalysis<'a> {
         }
     }
 
-    /// Returns the candidates in comparable form. Refuses if there are none, or if their state UUIDs differ.
+    /// Returns the bootstrap candidates in a form that can be compared by seqno. Refuses if there are none, or if their
+    /// state UUIDs differ.
     pub(super) fn comparable_candidates(
         &self,
     ) -> Result<ComparablePositions<BootstrapCandidate<'a>>, BootstrapRefused> {

@@ -89,8 +89,8 @@ fn ineligible_member_ahead(candidates: &[BootstrapCandidate], highest: u64) -> B
     )
 }
 
-/// Returns `Promote` if the chosen member's `mariadbd` is running in a group, and otherwise `Bootstrap`, for which all
-/// servers must be stopped.
+/// Chooses the bootstrap method: `Promote` if the chosen member's `mariadbd` is running in a group, and otherwise
+/// `Bootstrap`, for which all servers must be stopped.
 pub(super) fn choose_promote_or_bootstrap(
     evidence: &BootstrapEvidence,
     chosen: &Observation,
@@ -109,7 +109,8 @@ pub(super) fn choose_promote_or_bootstrap(
     require_all_stopped_for_bootstrap(evidence)
 }
 
-/// Returns `Bootstrap`, or refuses if fences are required and a `mariadbd` is still running.
+/// Checks that the servers are stopped and returns the `Bootstrap` method. Refuses if fences are required and a
+/// `mariadbd` is still running.
 pub(super) fn require_all_stopped_for_bootstrap(
     evidence: &BootstrapEvidence,
 ) -> Result<BootstrapMethod, BootstrapRefused> {

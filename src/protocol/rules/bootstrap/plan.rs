@@ -68,7 +68,7 @@ impl fmt::Display for BootstrapWaitReason {
     }
 }
 
-/// A member (first field) whose current activity is time-limited and postpones the bootstrap decision.
+/// A time-limited activity of a member that postpones the bootstrap decision. The first field is the member's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BusyMemberActivity {
     /// Position recovery failed on the member and is about to be retried.

@@ -13,7 +13,7 @@ pub enum BootstrapRefused {
     PrimaryExists(Vec<String>),
     /// More than one primary component exists. Holds the members of each.
     SplitBrain(Vec<Vec<String>>),
-    /// Only BOSH's bootstrap instance may create the cluster on a first deploy.
+    /// This member is not BOSH's bootstrap instance, which alone may create the cluster on a first deploy.
     NotBootstrapInstance,
     /// The named member has or had data, so this is not a first deploy.
     HasData(String),

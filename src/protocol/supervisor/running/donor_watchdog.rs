@@ -33,7 +33,7 @@ pub fn is_donor_without_transfer(wsrep: &WsrepStatus, has_sst_script: bool, disk
 }
 
 impl Observation {
-    /// Applies [`is_donor_without_transfer`] to this member.
+    /// Returns whether this member is stuck in Donor/Desynced with no transfer; see [`is_donor_without_transfer`].
     pub fn is_donor_without_transfer(&self) -> bool {
         let has_sst_script = self.process.as_ref().is_some_and(|process| process.has_sst_script);
         self.wsrep.as_ref().is_some_and(|wsrep| is_donor_without_transfer(wsrep, has_sst_script, &self.disk))

@@ -66,7 +66,8 @@ pub(super) struct RunningServer {
     pub(super) process: SupervisedProcess,
     /// Whether a previous supervisor isolated this server from its group in order to stop it, and then died.
     isolated_for_shutdown: bool,
-    /// Set after a start with PC recovery, until the server requests a state transfer or is Synced.
+    /// The position and data fingerprint at a start with PC recovery. Kept until the server requests a state transfer
+    /// or is Synced.
     pc_recovery_baseline: Option<PcRecoveryBaseline>,
 
     /// Whether the process has ever accepted an SQL connection. Until then it ignores SIGTERM.
@@ -373,7 +374,7 @@ impl Supervisor {
     }
 }
 
-/// Every view is journaled, so that the membership history can be reconstructed later.
+/// Builds the `view.changed` log event. Every view is journaled, so that the membership history can be reconstructed.
 fn view_changed_event(wsrep: &WsrepStatus) -> LogEvent {
     let (state, primary, size) = (&wsrep.local_state_comment, wsrep.is_primary(), wsrep.cluster_size);
     let (conf_id, members) = (wsrep.cluster_conf_id, &wsrep.incoming_addresses);

@@ -117,7 +117,8 @@ impl PostSyncTracker {
         current.and(old).map(|(sampled, _)| sampled)
     }
 
-    /// Advances to the next step. `synced` is the last wsrep status, if it shows the member as Synced.
+    /// Records the result of a step after Synced, and returns the commands for the next one. `synced` is the last wsrep
+    /// status, if it shows the member as Synced.
     fn on_result(
         &mut self,
         result: PostSyncResult,
@@ -219,7 +220,7 @@ impl PostSyncTracker {
     }
 }
 
-/// `seeded` lists the databases and users that had to be created or changed.
+/// Builds the `synced` log event. `seeded` lists the databases and users that had to be created or changed.
 fn synced_event(wsrep: &WsrepStatus, seeded: &[String]) -> LogEvent {
     LogEvent::info("synced", &[("size", &wsrep.cluster_size), ("seeded", &seeded.join(", "))])
         .with_journal(json!({ "position": wsrep.position(), "size": wsrep.cluster_size, "seeded": seeded }))

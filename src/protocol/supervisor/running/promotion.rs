@@ -92,7 +92,7 @@ impl Supervisor {
         }
     }
 
-    /// Stops retrying once the new epoch is no longer pending on disk.
+    /// Stops retrying `pc.bootstrap` once the new epoch is no longer pending on disk.
     pub(crate) fn finish_promotion_if_committed(&mut self) {
         if let SupervisorStage::Running(server) = &mut self.stage
             && self.member_state.pending_epoch().is_none()

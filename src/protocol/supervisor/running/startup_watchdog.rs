@@ -11,14 +11,14 @@ use crate::rules::pc_recovery::PcRecoveryBlocked;
 use crate::rules::startup::PrimaryInNewGroup;
 use crate::types::observation::{SstProgress, StartMode, TransferStall};
 
-/// A joiner is aborted if no primary component has been reachable for this long. Galera itself would wait 30 s. A
+/// Time without a reachable primary component after which a joiner is aborted. Galera itself would wait 30 s. A
 /// component that is about to lose quorum is not joined in the first place.
 const NO_PRIMARY_TO_JOIN_TIMEOUT: Duration = Duration::from_secs(5);
-/// A joiner is aborted after this long, enough for two polls, if its peers report that the primary component is lost.
+/// Time after which a joiner is aborted if its peers report that the primary component is lost. Enough for two polls.
 const PRIMARY_LOST_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// A joiner that is waiting for a donor is aborted if no primary member has been reachable for this long. It may be the
-/// last member of its component, which then waits for it. The value exceeds the time that an agent needs to restart.
+/// Time without a reachable primary member after which a joiner that waits for a donor is aborted. It may be the last
+/// member of its component, which then waits for it. The value exceeds the time that an agent needs to restart.
 const NO_DONOR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why the supervisor stops a `mariadbd` that cannot reach or regain Synced, and then decides again how
@@ -133,7 +133,7 @@ pub struct StartupSample {
     /// Bytes written by the state transfer scripts; `None` if no script is running.
     pub received_bytes: Option<u64>,
     pub has_donor: bool,
-    /// SST or IST; `None` until that is known.
+    /// Whether the incoming state transfer is an SST or an IST; `None` until that is known.
     pub transfer_kind: Option<StateTransferKind>,
     /// Whether the server answers SQL and reports the wsrep state Joining.
     pub sql_reports_joining: bool,

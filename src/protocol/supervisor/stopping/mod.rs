@@ -38,7 +38,8 @@ use crate::types::observation::SqlProbe;
 pub const ISOLATION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Base timeout for the final probe, so that a hung server is still stopped.
 const FINAL_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
-/// A longer gap between two ticks means that the event loop was blocked, for example by a write to a slow disk.
+/// Longest normal gap between two ticks. A longer one means that the event loop was blocked, for example by a slow
+/// disk.
 const MAX_TICK_GAP: Duration = Duration::from_secs(1);
 /// Interval between the final probes of a joiner that is given time to leave its group.
 const JOINER_PROBE_INTERVAL: Duration = Duration::from_millis(250);
@@ -75,7 +76,7 @@ enum FinalProbeState {
         /// The steps that have already extended the deadline.
         steps: Vec<FinalProbeStep>,
     },
-    /// Holds the wsrep status, if the server reported one.
+    /// The final probe has finished. Holds the wsrep status, if the server reported one.
     Finished(Option<Box<WsrepStatus>>),
 }
 

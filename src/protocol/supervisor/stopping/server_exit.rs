@@ -73,7 +73,8 @@ impl Supervisor {
         }
     }
 
-    /// Continues after a requested stop. `is_clean` means that the server wrote its position to `grastate.dat`.
+    /// Continues after a requested stop: exits if the member is leaving, and otherwise recovers the position.
+    /// `is_clean` means that the server wrote its position to `grastate.dat`.
     pub(crate) fn finish_stop(&mut self, is_clean: bool) {
         let SupervisorStage::Stopping(server) = &self.stage else { return };
         match &server.reason {
@@ -98,7 +99,8 @@ fn stopped_event(status: &ServerExitStatus, clean_position: Option<Position>) ->
         .with_journal(json!({ "status": status.description, "grastate": position }))
 }
 
-/// Reports the first error of a failed start, which is its cause, or the last errors of a server that had started.
+/// Builds the `mariadbd.crashed` log event. It quotes the first error of a failed start, which is its cause, or the
+/// last errors of a server that had started.
 fn crashed_event(status: &ServerExitStatus, server: &RunningServer, error_log: &str) -> LogEvent {
     let messages: Vec<String> = error_messages(error_log).collect();
     let start_error = messages.first().filter(|_| !server.sql_was_open);

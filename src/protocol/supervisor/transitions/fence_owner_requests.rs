@@ -20,7 +20,7 @@ use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 /// A request's operation ID, and the supervisor's state when the request arrived.
 #[derive(Debug, Clone)]
 pub struct RequestContext<'a> {
-    /// Must match the operation ID of the member's fence.
+    /// The operation that sent the request. Must match the operation ID of the member's fence.
     pub operation_id: Uuid,
     pub phase: SupervisorPhase,
     /// Whether `mariadbd` is running and has not been signaled to stop.
@@ -29,7 +29,7 @@ pub struct RequestContext<'a> {
     pub position_status: &'a PositionStatus,
     /// Whether `mariadbd` is still waiting for the synthetic view of a joint bootstrap to form.
     pub awaiting_joint_view: bool,
-    /// Set if maintenance mode forbids the request.
+    /// The active maintenance that forbids the request, if any.
     pub blocking_maintenance: Option<ActiveMaintenanceReason>,
 }
 

@@ -159,7 +159,7 @@ pub struct ServerProbeResult<'a> {
     pub gcomm_uuid: Option<Uuid>,
     /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
-    /// `None` if the error log shows no SST.
+    /// The record of unflushed SST data; `None` if the error log shows no SST.
     pub sst: Option<UnsyncedSst>,
 }
 
@@ -174,11 +174,11 @@ pub struct PcRecoveryBaseline {
 /// The results of one check on a `mariadbd` that is still starting or joining.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct JoinProgressSample<'a> {
-    /// Set if PC recovery found the other members ahead and this member requested a state transfer. From then on the
-    /// start is treated as a normal join.
+    /// The state of the data at the start, if PC recovery found the other members ahead and this member requested a
+    /// state transfer. From then on the start is treated as a normal join.
     pub transfer_after_pc_recovery: Option<PcRecoveryBaseline>,
     pub boot_id: Option<Uuid>,
-    /// `None` if no SST is running.
+    /// The record of unflushed SST data; `None` if no SST is running.
     pub sst: Option<UnsyncedSst>,
     /// Whether the state transfer script has reported that the transfer is an IST.
     pub is_ist: bool,
@@ -186,7 +186,8 @@ pub struct JoinProgressSample<'a> {
     pub saved_view: Option<&'a SavedView>,
 }
 
-/// A member's persisted state and fence. Each method takes an event and returns the [`Effect`]s to execute, in order.
+/// Computes the supervisor's transitions from a member's persisted state and fence. Each method takes an event and
+/// returns the [`Effect`]s to execute, in order.
 #[derive(Debug, Clone)]
 pub struct Transitions<'a> {
     pub member_name: &'a str,

@@ -27,7 +27,7 @@ pub struct AbandonOptions {
 /// Parameters of an operator's request to replace a member's data with a restored backup.
 #[derive(Debug, Clone)]
 pub struct InstallBackupParams {
-    /// Must match the operation ID of the member's fence.
+    /// The restore operation that sent the request. Must match the operation ID of the member's fence.
     pub operation_id: Uuid,
     /// The new epoch history. Its latest epoch belongs to the restored data.
     pub epoch_history: EpochHistory,
@@ -133,8 +133,8 @@ fn is_stopped_phase(phase: SupervisorPhase) -> bool {
 }
 
 impl EffectBuilder {
-    /// Like `update_state`, but also replaces an unreadable state, because the operator has discarded the data that it
-    /// described.
+    /// Applies `change` to the member state and adds a save. Unlike `update_state`, also replaces an unreadable state,
+    /// because the operator has discarded the data that it described.
     fn overwrite_state(&mut self, change: impl FnOnce(&mut MemberState)) {
         if self.state.read_error().is_none() {
             return self.update_state(change);

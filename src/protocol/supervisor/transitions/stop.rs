@@ -77,15 +77,16 @@ pub struct ShutdownPlan {
 /// The facts known about a `mariadbd` process after it has exited.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerExit<'a> {
-    /// `None` if the supervisor did not stop the process.
+    /// The reason why the supervisor stopped the process; `None` if it did not.
     pub stop_reason: Option<&'a StopReason>,
     pub start_mode: StartMode,
-    /// `None` if the error log shows no SST.
+    /// The record of unflushed SST data; `None` if the error log shows no SST.
     pub sst: Option<UnsyncedSst>,
     /// Whether Galera aborted because this member was ahead of the component that it joined. That zeroes `grastate.dat`
     /// just as an interrupted transfer does, although no transfer took place.
     pub rejected_as_ahead: bool,
-    /// `None` unless `grastate.dat` shows a clean shutdown.
+    /// The position at shutdown, and whether this was the last member. `None` unless `grastate.dat` shows a clean
+    /// shutdown.
     pub clean_shutdown: Option<CleanShutdown>,
     /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,

@@ -52,10 +52,10 @@ pub struct Observation {
     pub log_findings: Vec<LogMarker>,
     pub listening_ports: ListeningPorts,
     pub sql: SqlProbe,
-    /// Set once write statements on this member have been blocked for some time.
+    /// The write statements that are blocked on this member, once they have been blocked for some time.
     pub write_stall: Option<WriteStall>,
-    /// Set while writes wait for a table lock, but not yet for long enough to count as `write_stall`. Only the
-    /// diagnosis uses it.
+    /// Writes that wait for a table lock, but not yet for long enough to count as `write_stall`. Only the diagnosis
+    /// uses it.
     pub lock_wait: Option<WriteStall>,
     /// Number of client sessions, without the local administrator's. Only counted in a primary component.
     pub client_connections: Option<u64>,
@@ -316,7 +316,7 @@ pub struct SupervisorStatus {
     pub fence: Option<Fence>,
     /// Outcome of the last operation that fenced this member.
     pub last_outcome: Option<OperationOutcome>,
-    /// Set if the member refuses to join the cluster and needs an operator's decision; holds the reason.
+    /// The reason why the member refuses to join the cluster and needs an operator's decision, if it does.
     pub join_refusal: Option<String>,
     pub child: Option<SupervisedServerStatus>,
     /// Seconds since the Galera view or the local wsrep state last changed; `None` unless `mariadbd` answers SQL.
@@ -325,8 +325,7 @@ pub struct SupervisorStatus {
     /// upgrading system tables. `None` if all is done or `mariadbd` is down.
     pub pending_post_sync: Option<String>,
     pub maintenance_gate: OverrideAndCooldownStatus,
-    /// Set if the last position recovery found an older position than the member had recorded, meaning that the disk
-    /// lost commits.
+    /// The disk's loss of commits, if the last position recovery found an older position than the member had recorded.
     pub position_regression: Option<PositionRegression>,
     /// Tables (`schema/table`) that had no data file at the last offline inspection. This includes healthy tables
     /// stored in InnoDB's system tablespace.
@@ -492,13 +491,13 @@ pub struct WriteStall {
 /// The MariaDB and Galera ports that have a listener on the member's VM.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListeningPorts {
-    /// Client port, 3306.
+    /// Whether the client port, 3306, has a listener.
     pub sql: bool,
-    /// Galera group communication port, 4567.
+    /// Whether the Galera group communication port, 4567, has a listener.
     pub galera: bool,
-    /// IST port, 4568.
+    /// Whether the IST port, 4568, has a listener.
     pub ist: bool,
-    /// SST port, 4444.
+    /// Whether the SST port, 4444, has a listener.
     pub sst: bool,
 }
 
@@ -518,7 +517,7 @@ pub enum SqlProbe {
     TimedOut,
     /// Error 1040, `Too many connections`. The server is running.
     TooManyConnections,
-    /// Error 1045, `Access denied`.
+    /// The server rejected the login with error 1045, `Access denied`.
     AccessDenied,
     Failed {
         reason: String,
@@ -540,21 +539,24 @@ pub struct HostStatus {
     pub free_bytes: Option<u64>,
     /// Size in bytes of the data directory's file system.
     pub total_bytes: Option<u64>,
-    /// What uses the space on that file system. Measured only while it is nearly full.
+    /// The space that each kind of file uses on the data directory's file system. Measured only while it is nearly
+    /// full.
     pub disk_usage: Option<DiskUsage>,
     /// Free inodes on the data directory's file system.
     pub free_inodes: Option<u64>,
     /// Duration of a small test write and fsync on the data disk; `None` while the write hangs.
     pub write_latency_ms: Option<u64>,
-    /// Set if the test write on the data disk hangs or fails; `None` if it succeeded or has not run yet.
+    /// The error from a test write on the data disk that hangs or fails; `None` if it succeeded or has not run yet.
     pub datadir_write_error: Option<String>,
     /// Seconds for which `datadir_write_error` has been set.
     pub datadir_write_error_secs: u64,
-    /// Set if a test write in the temporary directory hangs or fails. Sorts and `ALTER TABLE` need that directory.
+    /// The error from a test write in the temporary directory that hangs or fails. Sorts and `ALTER TABLE` need that
+    /// directory.
     pub tmpdir_write_error: Option<String>,
     /// Seconds for which `tmpdir_write_error` has been set.
     pub tmpdir_write_error_secs: u64,
-    /// Set if a test write in the log directory hangs or fails. SST scripts exit at once if they cannot log.
+    /// The error from a test write in the log directory that hangs or fails. SST scripts exit at once if they cannot
+    /// log.
     pub logdir_write_error: Option<String>,
     /// Whether the `backup` job is deployed on this VM, even if it is stopped.
     pub has_backup_job: bool,
@@ -590,7 +592,8 @@ impl HostStatus {
         self.free_bytes.is_some_and(|free| free < self.low_space_bytes().max(512 << 20))
     }
 
-    /// Returns whether half of the space that was left at the [`Self::is_disk_nearly_full`] warning is gone too.
+    /// Returns whether the persistent disk is full, or has less than half the free space at which
+    /// [`Self::is_disk_nearly_full`] warns.
     pub fn is_disk_about_to_fill(&self) -> bool {
         self.is_disk_full() || self.free_bytes.is_some_and(|free| free < self.low_space_bytes() / 2)
     }

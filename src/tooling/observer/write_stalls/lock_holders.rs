@@ -22,7 +22,7 @@ pub struct MetadataLock {
     pub session_id: u64,
     /// MariaDB's name for the lock mode, such as `MDL_EXCLUSIVE`.
     pub mode: String,
-    /// Schema name and table name.
+    /// The locked table, as schema name and table name.
     pub table: (String, String),
 }
 

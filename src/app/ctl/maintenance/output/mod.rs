@@ -24,10 +24,10 @@ pub enum MaintenanceChangeRefused<'a> {
     OperationInProgress,
     /// Ending maintenance mode is not safe yet, for the given reason.
     NotReady(&'a dyn fmt::Display),
-    /// Holds the poll error of each member.
+    /// No member's agent is reachable. Holds the poll error of each member.
     NoAgentReachable(&'a [String]),
     OwnedByOther(&'a MaintenanceRecord),
-    /// Fields: the member whose maintenance records are unreadable, and the read error.
+    /// A member's maintenance records are unreadable. Fields: the member, and the read error.
     RecordsUnreadable(&'a str, &'a str),
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use diagnostics::diagnosis::diagnose;
 use diagnostics::status_page::overview::ClusterOverview;
-use diagnostics::status_page::summary::render_status_screen;
+use diagnostics::status_page::status_screen::render_status_screen;
 use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage};
 use operations::post_start::{check_post_start, startup_progress_marker};
 use protocol::maintenance::ClusterMaintenance;
@@ -18,7 +18,7 @@ use protocol::rules::leave::{BoshStopIntent, PeersByAvailability, check_leave};
 use protocol::rules::pc_recovery::{check_pc_recovery, members_ready_for_pc_recovery};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::primary_origin::{bosh_identities_in_own_component, determine_primary_origin};
-use protocol::rules::startup::decide_start;
+use protocol::rules::start_decision::decide_start;
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;

@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::ExitCode;
 
-use app::bin::{agent, arbitrator, bootstrap, ctl, drain, hook, install, proxy, smoke, start, stream};
+use app::bin::{agent, arbitrator, bootstrap, ctl, ctl_shell_setup, drain, hook, proxy, smoke, start, stream};
 use host::child_command::own_program_command;
 use host::print_line;
 use tooling::cli;
@@ -35,7 +35,7 @@ fn main() -> ExitCode {
     let mut args = std::env::args_os().skip(1);
     if let Some(program) = args.next() {
         if program == "manuals" || program == "add-to-path" {
-            return install::main();
+            return ctl_shell_setup::main();
         }
         let error = own_program_command("/proc/self/exe").arg0(program).args(args).exec();
         return cli::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));

@@ -23,7 +23,7 @@ use crate::repository::RepositoryAccess;
 use crate::sandbox::{self, SandboxRole};
 use crate::sql_dump::{DumpSelection, dump_tables};
 use crate::storage::config::StorageConfig;
-use crate::{create, daemon, extract, list_and_remove, list_transactions, restore, verify};
+use crate::{create, daemon, list_and_remove, list_transactions, restore, unpack_command, verify};
 
 /// Time that `--stop` waits for the backup daemon to exit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -176,7 +176,7 @@ fn run_operator_command(
                 DumpSelection { database, tables: table, with_history: *dump_history, with_triggers: !skip_triggers };
             dump_tables(context, target, &selection)
         }
-        BackupCommand::Unpack(target) => extract::extract_datadir(context, target),
+        BackupCommand::Unpack(target) => unpack_command::extract_datadir(context, target),
         BackupCommand::Remove { backup } => list_and_remove::remove_backup(context, backup),
     }
 }

@@ -114,7 +114,7 @@ impl BackupContext {
     /// directory, the scratch server's socket, or a tool's entries in `/proc`.
     pub(crate) fn with_tool_file_access<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         match &self.sandbox {
-            Some(sandbox) => sandbox.with_file_access(work),
+            Some(sandbox) => sandbox.run_with_file_permissions(work),
             None => work(),
         }
     }

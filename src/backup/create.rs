@@ -32,14 +32,14 @@ use tooling::unsupported_tables::find_non_innodb_tables;
 use tooling::{backup_status_file, cli};
 
 use crate::context_and_task_lock::BackupContext;
-use crate::errand::run_or_follow_task;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::output::{print_backup_removed, print_wrapped};
 use crate::repository::data_object_key;
 use crate::rules::task_assignment_and_schedule::{NoBackupSourceReason, is_restore_running, select_backup_source};
+use crate::run_or_follow_task::run_or_follow_task;
 use crate::server_settings::query_server_settings;
-use crate::server_wait::ServerWaitReporter;
+use crate::server_wait_reporter::ServerWaitReporter;
 use crate::table_checksums::TableChecksumSample;
 use crate::unpack_and_prepare::wait_for_mariabackup;
 

@@ -16,7 +16,7 @@
 //! A tool cannot trace the other processes, because `ptrace` requires all three IDs to match. It can send them signals.
 //!
 //! The tools can plant symlinks in the sandbox directory. `vcap` therefore has no access to that directory, and
-//! `galera-backup` uses it only through [`Sandbox::with_file_access`].
+//! `galera-backup` uses it only through [`Sandbox::run_with_file_permissions`].
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -183,13 +183,13 @@ impl Sandbox {
     /// Runs `work` with the sandbox user's file permissions, so that a symlink leads nowhere that the tools could not
     /// reach themselves. The effective user stays `vcap`, which is what the scratch server's `unix_socket`
     /// authentication checks.
-    pub fn with_file_access<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+    pub fn run_with_file_permissions<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         with_filesystem_ids(SANDBOX_UID, SANDBOX_GID, work)
     }
 
     /// Returns whether the sandbox directory contains anything.
     pub fn has_files(&self) -> bool {
-        self.with_file_access(|| Ok(fs::read_dir(&self.dir)?.next().is_some())).unwrap_or(false)
+        self.run_with_file_permissions(|| Ok(fs::read_dir(&self.dir)?.next().is_some())).unwrap_or(false)
     }
 
     /// Kills every process of the sandbox user and empties the directory. The caller must hold the task lock.
@@ -227,7 +227,7 @@ impl Sandbox {
     /// Runs a system utility as the sandbox user and waits for it.
     fn run(&self, program: &str, arguments: &[&str]) -> Result<ExitStatus> {
         let mut child = KillOnDropChild::spawn(self.command(Path::new(program)).args(arguments))?;
-        self.with_file_access(|| {
+        self.run_with_file_permissions(|| {
             wait_with_stall_timeout(&mut child.0, program, self.stall_timeout, &CancellableJobProgress::default())
         })
     }

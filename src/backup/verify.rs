@@ -10,12 +10,12 @@ use protocol::backup::recovery_window::WindowBreak;
 use protocol::exit_codes::ProgramExit;
 
 use crate::context_and_task_lock::BackupContext;
-use crate::errand::run_or_follow_task;
 use crate::output::print_wrapped;
 use crate::repository::CorruptBackupError;
 use crate::restore_point::select_backup;
 use crate::rules::recovery_target::RecoveryTarget;
 use crate::rules::task_assignment_and_schedule::select_verifier;
+use crate::run_or_follow_task::run_or_follow_task;
 use crate::scratch_server::ScratchServer;
 use crate::table_checks::check_tables;
 use crate::unpack_and_prepare::prepare_datadir;

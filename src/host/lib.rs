@@ -2,12 +2,12 @@
 //! their inputs and performs their effects.
 //!
 //! - Program setup: [`child_command`], [`config`], [`daemon`], [`log`], [`startup_setup`], [`signals`],
-//!   [`terminal`], [`unconfigured_job`].
+//!   [`operator_output`], [`unconfigured_job`].
 //! - Persistent state: [`datadir_and_galera_files`], [`state_store`], [`journal`], built on [`files`] and
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
 //!   [`admin_port`], [`processlist`], [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
-//! - Observing the local member: [`observe`], [`disk_usage`], [`rotation`].
+//! - Observing the local member: [`observe`], [`disk_usage`], [`out_of_rotation`].
 //! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
 
 pub mod admin_port;
@@ -32,11 +32,12 @@ pub mod observe;
 pub mod offline_position;
 pub mod open_file_limit;
 pub mod operator_hooks;
+pub mod operator_output;
+pub mod out_of_rotation;
 pub mod ports;
 pub mod processes;
 pub mod processlist;
 pub mod random;
-pub mod rotation;
 pub mod safe_path;
 pub mod seed_and_heartbeat;
 pub mod signals;
@@ -45,7 +46,6 @@ pub mod sst_compress_and_repair;
 pub mod startup_failure_log;
 pub mod startup_setup;
 pub mod state_store;
-pub mod terminal;
 pub mod unconfigured_job;
 pub mod unix_connect;
 pub mod version_checks_and_upgrade;

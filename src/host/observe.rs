@@ -8,7 +8,7 @@ use galera::wsrep::WsrepStatus;
 use protocol::rules::position::determine_position_status;
 use protocol::types::cluster_topology::Member;
 use protocol::types::control::{ControlReply, ControlRequest};
-use protocol::types::forecast_measurements::ForecastMeasurements;
+use protocol::types::gcache_and_write_rate::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
 use protocol::types::observation::{
     HostStatus, ListeningPorts, MemberIdentity, Observation, SqlProbe, SupervisorPollResult,
@@ -25,7 +25,7 @@ use crate::disk_usage::observe_disk_space;
 use crate::journal::Journal;
 use crate::processes::find_mariadbd;
 use crate::state_store::StateStore;
-use crate::{log, rotation, sql};
+use crate::{log, out_of_rotation, sql};
 
 pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIdentity {
     MemberIdentity {
@@ -97,7 +97,7 @@ pub fn observe_files_and_processes(
         member_state,
         maintenance: store.load_maintenance(unix_time_secs(), &config.cluster),
         being_deleted: BoshDeleteIntent::load_saved(&config.paths).leave_intent().instance_deleted,
-        out_of_rotation: rotation::is_out_of_rotation(&config.paths.state_dir),
+        out_of_rotation: out_of_rotation::is_out_of_rotation(&config.paths.state_dir),
         position_status,
         applied_all_delivered: false,
     }

@@ -63,7 +63,7 @@ fn walk_path(path: &Path, create: bool) -> Result<SafeDirLookup> {
     let root = || open("/", flags, Mode::empty()).context("could not open /");
     let (mut dir, mut remaining, mut links) = (root()?, reversed_components(path), 0);
     while let Some(name) = remaining.pop() {
-        if !is_writable_only_by_root(&dir)? {
+        if !is_root_only_or_sticky_root_dir(&dir)? {
             return Ok(SafeDirLookup::UntrustedAncestor);
         }
         match fstatat(&dir, name.as_os_str(), AtFlags::AT_SYMLINK_NOFOLLOW) {
@@ -103,7 +103,7 @@ fn reversed_components(path: &Path) -> Vec<OsString> {
 }
 
 /// Returns whether only root can replace root's entries in this directory.
-pub fn is_writable_only_by_root(folder: &OwnedFd) -> Result<bool> {
+pub fn is_root_only_or_sticky_root_dir(folder: &OwnedFd) -> Result<bool> {
     let stat = fstat(folder)?;
     Ok(stat.st_uid == 0 && (stat.st_mode & GROUP_OTHER_WRITE_BITS == 0 || stat.st_mode & STICKY_BIT != 0))
 }

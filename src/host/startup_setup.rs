@@ -58,7 +58,7 @@ impl PathsToPrepare<'_> {
                 .zip(file.file_name())
                 .with_context(|| format!("{} has no parent directory", file.display()))?;
             if let SafeDirLookup::Opened(dir) = safe_path::open_dir_safely(parent, false)?
-                && safe_path::is_writable_only_by_root(&dir)?
+                && safe_path::is_root_only_or_sticky_root_dir(&dir)?
             {
                 let (user, mode) =
                     if self.is_root_owned_config(file) { (Uid::from_raw(0), 0o640) } else { (owner.uid, 0o600) };

@@ -5,7 +5,7 @@ use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 use protocol::coordinator::{BootstrapAttempt, CommandResult, Coordinator, CoordinatorCommand, MemberCommand};
 use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof};
-use protocol::rules::startup::NonPrimaryDecision;
+use protocol::rules::start_decision::NonPrimaryDecision;
 use protocol::state::MemberState;
 use protocol::supervisor::running::startup_watchdog::RestartReason;
 use protocol::supervisor::transitions::StartOptions;
@@ -489,7 +489,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             spend_fault(world);
             world.set_promotion_in_flight(i, false);
         }
-        ModelAction::DrivePromotion(i) => world.run_retry_or_finish_promotion(i),
+        ModelAction::DrivePromotion(i) => world.run_next_promotion_command(i),
         ModelAction::DecideNonPrimary(i) => {
             let (decision, peers) = rules.non_primary_decision(world, i);
             world.auto_started_in_maintenance |=

@@ -38,7 +38,7 @@ use std::sync::{Arc, OnceLock};
 use galera::uuid::Uuid;
 use protocol::fixtures::cluster_of_size;
 use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, prove_forced};
-use protocol::rules::startup::{self, NonPrimaryDecision, StartDecision, WaitReason};
+use protocol::rules::start_decision::{self, NonPrimaryDecision, StartDecision, WaitReason};
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::fence::Fence;
@@ -94,7 +94,7 @@ impl OverridableRules {
             return (StartDecision::Wait(WaitReason::NoSyncedMember(Vec::new())), Vec::new());
         };
         (
-            startup::decide_start(
+            start_decision::decide_start(
                 OverridableRules::cluster_for(world),
                 AutoRecovery::Provable,
                 &local_member,
@@ -111,7 +111,7 @@ impl OverridableRules {
             return (NonPrimaryDecision::Wait(WaitReason::NoSyncedMember(Vec::new())), Vec::new());
         };
         (
-            startup::decide_without_primary(
+            start_decision::decide_without_primary(
                 OverridableRules::cluster_for(world),
                 AutoRecovery::Provable,
                 &local_member,

@@ -42,7 +42,7 @@ impl SimWorld {
     }
 
     /// Executes the command that [`Self::retry_or_finish_promotion`] returns.
-    pub fn run_retry_or_finish_promotion(&mut self, i: usize) {
+    pub fn run_next_promotion_command(&mut self, i: usize) {
         match self.retry_or_finish_promotion(i) {
             Some(SupervisorCommand::SetPcBootstrap) => self.set_promotion_in_flight(i, true),
             Some(_) => {

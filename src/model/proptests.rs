@@ -18,7 +18,7 @@ use protocol::rules::join::{check_abandon_data, check_join};
 use protocol::rules::leave::{BoshStopIntent, check_leave};
 use protocol::rules::pc_recovery::{PcRecoveryDecision, check_pc_recovery};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
-use protocol::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
+use protocol::rules::start_decision::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
 use protocol::state::MemberState;
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::ClusterTopology;

@@ -20,7 +20,7 @@ use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::epoch::{Epoch, EpochHistory, RestoreRecord};
 use crate::types::fence::Fence;
-use crate::types::forecast_measurements::ForecastMeasurements;
+use crate::types::gcache_and_write_rate::ForecastMeasurements;
 use crate::types::journal_stats::JournalStats;
 use crate::types::maintenance::{
     LocalMaintenanceRecords, MaintenanceModeState, MaintenanceRecord, MaintenanceScope, OverrideAndCooldownStatus,

@@ -7,16 +7,16 @@
 //! diagnosis and a timeline.
 //!
 //! - [`member`]: collects and masks one member's part, on that member's VM.
-//! - `collect` and `chunk_writer`: fetch the parts from the agents, and write them to files.
-//! - [`output`]: renders the summary, `report.txt`.
+//! - `fetch_from_agents` and `chunk_writer`: fetch the parts from the agents, and write them to files.
+//! - [`incident_summary`]: renders the summary, `report.txt`.
 //! - [`incident_dir`]: creates, packs and prunes report directories.
 //! - [`pre_bootstrap_recorder`]: saves a report for the bootstrap coordinator.
 
 mod chunk_writer;
-mod collect;
+mod fetch_from_agents;
 pub mod incident_dir;
+pub mod incident_summary;
 pub mod member;
-pub mod output;
 pub mod pre_bootstrap_recorder;
 
 use std::collections::BTreeMap;
@@ -41,8 +41,8 @@ use serde_json::{Value, json};
 use tooling::observer::MemberObserver;
 
 use self::chunk_writer::{ReportFileWriter, member_dir_name};
+use self::incident_summary::{IncidentSummary, render_connectivity_matrix};
 use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};
-use self::output::{IncidentSummary, render_connectivity_matrix};
 
 /// Largest clock skew of a member that the report does not mention.
 const MAX_CLOCK_SKEW_MS: u64 = 2000;
@@ -86,7 +86,7 @@ impl IncidentReporter<'_> {
         let collected_at = Timestamp::from(SystemTime::now());
         let mut writer = ReportFileWriter::new(dir);
         let members: Vec<&Member> = self.cluster.members.iter().collect();
-        let failed = collect::collect_member_reports(
+        let failed = fetch_from_agents::collect_member_reports(
             self.client,
             &members,
             &self.scope,

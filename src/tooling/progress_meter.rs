@@ -7,7 +7,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use host::terminal::LINE_INTERVAL;
+use host::operator_output::LINE_INTERVAL;
 use protocol::format::{format_approx_duration, format_bytes};
 use protocol::terminal_text::{TERMINAL_WIDTH, sanitize_for_terminal, wrap_indented};
 

@@ -106,7 +106,8 @@ impl ClusterPoller {
         let Ok((me, others)) = self.config.self_and_peers() else { return POLL_INTERVAL };
         let (agents, timeout) = (&self.config.agents, self.config.timeouts.agent);
         let started_at = Instant::now();
-        let mut peers = AgentClient::new(agents, timeout, self.config.mariadb.galera_port).poll_members_cached(&others);
+        let mut peers =
+            AgentClient::new(agents, timeout, self.config.mariadb.galera_port).poll_cached_observations(&others);
         let serves =
             |peer: &PeerStatus| peer.observation().is_some_and(|o| is_healthy_and_unimpaired(o, self.health_policy));
         let peer_served_at = peers.iter().any(serves).then_some(started_at);

@@ -19,7 +19,7 @@ use operations::global_status::GlobalStatus;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::member_status::BackupTask;
 use protocol::maintenance::ClusterMaintenance;
-use protocol::rules::divergence::{DataRank, data_rank};
+use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::health::MemberHealth;
 use protocol::types::consistency::DifferenceKind;
 use protocol::types::observation::{HostStatus, Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
@@ -28,7 +28,7 @@ use protocol::types::position_status::PositionStatus;
 use super::cluster_poller::DiagnosedClusterPoll;
 use super::server::AgentState;
 use crate::metrics::catalog;
-use crate::metrics::writer::{IdentityLabels, MetricsWriter};
+use crate::metrics::text_format::{IdentityLabels, MetricsWriter};
 
 pub(super) fn routes() -> Router<Arc<AgentState>> {
     Router::new().route(routes::METRICS, get(handle_metrics))

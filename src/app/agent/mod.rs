@@ -4,10 +4,10 @@
 //!
 //! - [`config`]: the configuration file.
 //! - [`server`]: routing, the observer thread, health checks and command forwarding.
-//! - `cluster_poller`, `fallback_health`: background threads that poll the other members.
+//! - `cluster_poller`, `serving_peer_monitors`: background threads that poll the other members.
 //! - `client_drain`, `idle_sessions`, `maintenance`: client draining for switchovers, and maintenance mode records.
 //! - `causal_read`, `eviction`: the proxies' catch-up check, and the eviction of a peer's crashed server.
-//! - `metrics`, `dashboard`, `report`, `relay`: read-only endpoints.
+//! - `metrics`, `dashboard`, `incident_report`, `relay`: read-only endpoints.
 //! - `data_check`: checksums and results for `galera-ctl check-data`.
 //! - `cf_compat`: routes compatible with Cloud Foundry's galera-agent.
 
@@ -18,12 +18,12 @@ mod cluster_poller;
 pub mod config;
 mod dashboard;
 mod data_check;
-mod definitions;
+mod definition_digests;
 mod eviction;
-mod fallback_health;
 mod idle_sessions;
+mod incident_report;
 mod maintenance;
 mod metrics;
 mod relay;
-mod report;
 pub mod server;
+mod serving_peer_monitors;

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use consistency::definitions::{self, DefinitionMonitor};
-use consistency::errand;
+use consistency::errand_election;
 use consistency::schedule::spawn_scheduler;
 use consistency::store::ConsistencyStore;
 use galera::position::Position;
@@ -32,7 +32,7 @@ use operations::global_status::GlobalStatus;
 use operations::stall_damping::WriteStallDamper;
 use protocol::log_event::LogLevel;
 use protocol::maintenance::ClusterMaintenance;
-use protocol::rules::divergence::data_rank;
+use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::fence::Fence;
@@ -47,9 +47,9 @@ use super::causal_read::CausalReader;
 use super::client_drain::{self, ProxyStatusAndDrainTracker};
 use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
 use super::config::AgentConfig;
-use super::fallback_health::{BetterPeerMonitor, ServingPeerMonitor};
 use super::maintenance::{self, MaintenanceManager};
-use super::{cf_compat, dashboard, data_check, eviction, metrics, relay, report};
+use super::serving_peer_monitors::{BetterPeerMonitor, ServingPeerMonitor};
+use super::{cf_compat, dashboard, data_check, eviction, incident_report, metrics, relay};
 use crate::http::auth::require_auth;
 use crate::http::connections::serve_connections;
 use crate::http::credentials::BasicAuthCredentials;
@@ -152,8 +152,8 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(routes::PREPARE_EVICTION, post(eviction::handle_prepare))
         .route(routes::EVICT, post(eviction::handle_evict))
         .route(routes::WRITE_CHECK, post(handle_write_check))
-        .route(errand::ANNOUNCEMENT_ROUTE, get(handle_check_data_errand))
-        .route(definitions::ROUTE, post(super::definitions::handle_definitions))
+        .route(errand_election::ANNOUNCEMENT_ROUTE, get(handle_check_data_errand))
+        .route(definitions::ROUTE, post(super::definition_digests::handle_definitions))
         .route(routes::PROXIES, get(client_drain::handle_list_proxies))
         .route(routes::DRAIN_CLIENTS, post(client_drain::handle_drain_clients))
         .route(routes::CLOSE_SESSIONS, post(client_drain::handle_close_idle_connections))
@@ -172,7 +172,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route("/start_mysql_single_node", post(cf_compat::handle_start_single_node));
     let guarded = protected
         .merge(slow)
-        .merge(report::routes())
+        .merge(incident_report::routes())
         .merge(data_check::routes())
         .layer(from_fn_with_state(Arc::clone(&agent), require_credentials));
     open.layer(from_fn(enforce_request_timeout))
@@ -183,7 +183,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
 }
 
 async fn handle_check_data_errand(State(agent): State<Arc<AgentState>>) -> Json<bool> {
-    Json(errand::is_announced(&agent.member_config))
+    Json(errand_election::is_announced(&agent.member_config))
 }
 
 async fn handle_not_found() -> Response {

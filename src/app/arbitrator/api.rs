@@ -23,7 +23,7 @@ use crate::http::credentials::BasicAuthCredentials;
 use crate::http::responses::{error_response, json_response};
 use crate::http::tls::TlsOrPlaintextAcceptor;
 use crate::metrics::catalog;
-use crate::metrics::writer::{IdentityLabels, MetricsWriter};
+use crate::metrics::text_format::{IdentityLabels, MetricsWriter};
 
 struct ArbitratorApiState {
     config: ArbitratorConfig,

@@ -24,7 +24,7 @@ use crate::ctl::rejoin::RejoinArgs;
 use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::repair::RepairArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
-use crate::ctl::rolling::schema::SchemaSubcommand;
+use crate::ctl::rolling::schema_change::SchemaSubcommand;
 use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
 use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};

@@ -15,7 +15,7 @@ use host::{log, print_line, startup_setup, version_checks_and_upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
 use node::bosh_hooks::{leave_refusal, post_stop, unconfigured};
 use node::supervisor;
-use operations::cluster_rename::check_cluster_name;
+use operations::cluster_name_check::check_cluster_name;
 use protocol::exit_codes::ProgramExit;
 use tooling::cli;
 

@@ -28,7 +28,7 @@ impl Config for ErrandConfig {
 /// Replaces this process with `galera-ctl check-data`, unless another member runs the check.
 pub(crate) fn run(member: &MemberConfig, member_path: &Path, errand_path: &Path) -> Result<ProgramExit> {
     let errand: ErrandConfig = config::load(errand_path)?;
-    let runner = consistency::errand::elect_runner(member)?;
+    let runner = consistency::errand_election::elect_runner(member)?;
     if runner != member.instance {
         println!("{runner} runs the data check. See its output for the result.");
         return Ok(ProgramExit::Done);

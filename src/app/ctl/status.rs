@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose, with_sustained_flow_control_marked};
 use diagnostics::status_page::overview::ClusterOverview;
-use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, summary};
+use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, status_screen};
 use host::agent_api::client::AgentClient;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::sanitize_for_terminal;
@@ -122,7 +122,7 @@ fn print_status(
         }
         .context("could not write JSON")?
     } else if verbosity == StatusVerbosity::Summary {
-        summary::render_status_screen(&ClusterOverview::new(&page), (terminal && rows > 0).then_some(rows), color)
+        status_screen::render_status_screen(&ClusterOverview::new(&page), (terminal && rows > 0).then_some(rows), color)
     } else {
         page.render(color)
     };
@@ -147,7 +147,7 @@ fn truncate_to_terminal(text: &str, rows: usize) -> String {
         return text.to_owned();
     }
     let shown: Vec<&str> = text.lines().take(available_rows - 1).collect();
-    format!("{}\n{}", shown.join("\n"), summary::watch_truncation_notice(total_rows + 1 - available_rows))
+    format!("{}\n{}", shown.join("\n"), status_screen::watch_truncation_notice(total_rows + 1 - available_rows))
 }
 
 fn color_mode_from_env() -> ColorMode {

@@ -11,7 +11,7 @@ use host::agent_api::proxy_drain::{
     wait_for_proxies_until, wait_for_proxy_statuses, wait_for_successor, with_members_draining,
 };
 use host::config::MemberConfig;
-use host::{print_line, rotation};
+use host::{out_of_rotation, print_line};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
@@ -69,7 +69,7 @@ impl MemberSubcommand {
         member.ensure_is_local(&config.cluster, &config.instance)?;
         let (local, client) = (config.self_and_peers()?.0, AgentClient::from_config(config));
         let set_out = |out| {
-            rotation::set_out_of_rotation(&config.paths.state_dir, out)?;
+            out_of_rotation::set_out_of_rotation(&config.paths.state_dir, out)?;
             // Force a fresh observation, because the agent answers health checks from the latest one.
             client.poll_members(&[local]);
             anyhow::Ok(())
@@ -89,7 +89,7 @@ impl MemberSubcommand {
         // Drain only behind this release's proxies. Otherwise a disconnected client would just reconnect to this
         // member.
         if sql_is_open
-            && !rotation::is_out_of_rotation(&config.paths.state_dir)
+            && !out_of_rotation::is_out_of_rotation(&config.paths.state_dir)
             && !fetch_proxy_statuses(&client, local)?.is_empty()
         {
             with_members_draining(&client, &[local], || {

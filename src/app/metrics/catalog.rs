@@ -3,7 +3,7 @@
 //! A HELP text must make sense alone, because Prometheus and Grafana show one at a time. It is written without
 //! escaping, so it must not contain a backslash or a line break.
 
-use super::writer::Metric;
+use super::text_format::Metric;
 
 /// Defines a constant for each metric, and a list of them for the reference page.
 macro_rules! metrics {

@@ -1,9 +1,9 @@
 //! Prometheus metrics of the agent and the arbitrator.
 //!
-//! [`catalog`] defines every metric, and [`writer`] renders samples. The proxy's metrics are an HAProxy template,
+//! [`catalog`] defines every metric, and [`text_format`] renders samples. The proxy's metrics are an HAProxy template,
 //! `jobs/proxy/templates/config/metrics.txt.erb`. A test generates `docs/src/reference/metrics.md` from both.
 
 pub mod catalog;
 #[cfg(test)]
 mod reference_page;
-pub mod writer;
+pub mod text_format;

@@ -110,7 +110,7 @@ impl BackupDaemon<'_> {
 
     fn poll_members(&self) -> Vec<PeerStatus> {
         AgentClient::from_config(&self.context.member)
-            .poll_members_cached(&self.context.member.cluster.members.iter().collect::<Vec<_>>())
+            .poll_cached_observations(&self.context.member.cluster.members.iter().collect::<Vec<_>>())
     }
 
     fn run_archive_loop(&self) {

@@ -14,7 +14,7 @@ use protocol::backup::member_status::{
     BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
 };
 use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
-use protocol::rules::divergence::data_rank;
+use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::types::observation::{Observation, PeerStatus};

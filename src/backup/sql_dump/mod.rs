@@ -18,12 +18,12 @@ use tooling::progress_meter::ProgressMeter;
 use tooling::unsupported_tables::find_non_innodb_tables;
 
 use crate::context_and_task_lock::BackupContext;
-use crate::extract::{print_extract_source, unpack_and_replay_to_restore_point};
 use crate::io_guards_and_hashing::KillOnDropChild;
 use crate::output::{format_non_innodb_warning, print_wrapped};
 use crate::restore_point::RestorePoint;
 use crate::scratch_server::ScratchServer;
 use crate::tool_errors::ensure_tool_succeeded;
+use crate::unpack_command::{print_extract_source, unpack_and_replay_to_restore_point};
 
 /// The part of a backup to dump.
 pub struct DumpSelection<'a> {

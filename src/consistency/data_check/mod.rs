@@ -5,18 +5,18 @@
 //! 1. It divides each table into chunks by a unique key, and compares the chunks' checksums (`compare`, `pacing`). A
 //!    table without a usable key is read in one pass instead (`keyless_scan`).
 //! 2. It narrows a mismatching chunk down to rows, and rereads those to rule out concurrent writes (`confirmation`).
-//! 3. It stores the result on every member (`record`).
+//! 3. It stores the result on every member (`apply_result`).
 //!
-//! The agents build the SQL themselves (`reader`, `layout`). [`api`] defines the messages.
+//! The agents build the SQL themselves (`reader`, `hash_sql`). [`api`] defines the messages.
 
 pub mod api;
+mod apply_result;
 mod compare;
 mod confirmation;
+mod hash_sql;
 mod keyless_scan;
-mod layout;
 mod pacing;
 mod reader;
-mod record;
 mod report;
 mod session;
 mod table_name;
@@ -30,9 +30,9 @@ use host::config::{ConfigError, MemberConfig};
 use protocol::types::consistency::{DataCheckSummary, Difference, DifferenceKind};
 
 use self::api::{ListedTable, Read, TableComparison};
+pub use self::apply_result::{apply_result, tables_with_differences};
 use self::compare::compare_table;
 pub use self::reader::run_read;
-pub use self::record::{apply_result, tables_with_differences};
 pub use self::report::{CheckReport, CheckResult, MemberFailure, Progress, TableOutcome, TableReport};
 use self::session::CheckSession;
 pub use self::table_name::TableName;
@@ -92,7 +92,8 @@ pub fn run_data_check(
     let mut session = CheckSession::new(config, options.rows_per_second, on_progress);
     session.exclude_unavailable_members()?;
     let (mut listed, known_differences) = list_tables(&session, options)?;
-    let known_tables: BTreeSet<_> = known_differences.iter().filter_map(record::table_with_differing_rows).collect();
+    let known_tables: BTreeSet<_> =
+        known_differences.iter().filter_map(apply_result::table_with_differing_rows).collect();
     // A table with a known difference may have been dropped. Its comparison then clears the difference.
     for name in known_tables.iter().filter(|name| options.includes(name)) {
         let unlisted = ListedTable { name: name.clone(), engine: String::new(), estimated_rows: 0 };

@@ -10,10 +10,10 @@ use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
 use super::api::{Checksum, ChunkQuery, ListedTable, Read, ReadResponse};
-use super::layout::{ChunkIndex, TableColumn, TableLayout};
+use super::hash_sql::{ChunkIndex, TableColumn, TableLayout};
 use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, keyless_scan};
 use crate::store::ConsistencyStore;
-use crate::table_lock::lock_base_table;
+use crate::view_guard::lock_base_table;
 
 /// Timeout of the SQL connection for an ordinary read. It is longer than the `max_statement_time` of a chunk.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);

@@ -15,7 +15,7 @@ use mysql::{Conn, Row};
 use sha2::{Digest, Sha256};
 
 use super::rules::{ObjectVersion, Objects};
-use crate::table_lock::lock_base_table;
+use crate::view_guard::lock_base_table;
 
 const SYSTEM_DATABASES: [&str; 3] = ["mysql", "sys", "performance_schema"];
 /// Number of files that a scan reads at full speed. After that it pauses as long as each read took.

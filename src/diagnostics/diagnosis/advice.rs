@@ -10,7 +10,7 @@ use protocol::rules::bootstrap::plan::BootstrapWaitReason;
 use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, MemberBlockerOrLoss};
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
-use protocol::rules::startup::OperatorRequiredReason;
+use protocol::rules::start_decision::OperatorRequiredReason;
 use protocol::shell_commands::{
     ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, SQL_CLIENT_COMMAND, ShellCommand,
     errand_command,

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use protocol::format::format_names;
-use protocol::rules::divergence::data_rank;
+use protocol::rules::data_rank::data_rank;
 use protocol::shell_commands::ShellCommand;
 use protocol::types::observation::{Observation, SqlProbe};
 

@@ -9,7 +9,7 @@ use protocol::backup::restore_rules::find_interrupted_restore;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
 use protocol::rules::bootstrap::{self, BootstrapEvidence, BootstrapRefused, FenceCheck, find_automatic_proof};
 use protocol::rules::force_advice::advise_forced_bootstrap;
-use protocol::rules::startup::operator_required_reason;
+use protocol::rules::start_decision::operator_required_reason;
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::{PositionSource, PositionStatus};

@@ -5,7 +5,7 @@ use std::fmt;
 use protocol::format::format_names;
 use protocol::rules::bootstrap::BootstrapRefused;
 use protocol::rules::join::JoinAllowed;
-use protocol::rules::startup::{
+use protocol::rules::start_decision::{
     NoPrimaryReason, NonPrimaryDecision, StartDecision, WaitReason, decide_start, decide_without_primary,
 };
 use protocol::types::auto_recovery_property::AutoRecovery;

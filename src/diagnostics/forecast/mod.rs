@@ -1,6 +1,6 @@
 //! Predicts how the running cluster would respond to VM, disk, AZ and network failures.
 //!
-//! Each failure is applied to the current observations, and the supervisor's own rules ([`protocol::rules::startup`])
+//! Each failure is applied to the current observations, and the supervisor's own rules ([`protocol::rules::start_decision`])
 //! decide what each member would do. Only Galera's behavior is modeled here: which partition keeps quorum, and that
 //! running members merge again. `ci/forecast` checks the predictions against real clusters.
 //!

@@ -5,7 +5,7 @@ use std::fmt;
 
 use protocol::format::format_approx_duration;
 use protocol::types::auto_recovery_property::AutoRecovery;
-use protocol::types::forecast_measurements::TARGET_IST_WINDOW;
+use protocol::types::gcache_and_write_rate::TARGET_IST_WINDOW;
 
 use super::baseline::ForecastBaseline;
 use super::impact::{FailureSeverity, RecoveryObstacle, ScenarioForecast};

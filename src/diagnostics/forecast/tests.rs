@@ -11,7 +11,7 @@ use protocol::state::UnsyncedSst;
 use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::Arbitrator;
-use protocol::types::forecast_measurements::WriteRate;
+use protocol::types::gcache_and_write_rate::WriteRate;
 use protocol::types::journal_stats::SstMeasurement;
 use protocol::types::observation::{Observation, SupervisorPhase};
 

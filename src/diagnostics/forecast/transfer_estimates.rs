@@ -1,6 +1,6 @@
 //! Estimates how long a member can be down and still rejoin by IST, and how long an SST takes.
 
-use protocol::types::forecast_measurements::WriteRate;
+use protocol::types::gcache_and_write_rate::WriteRate;
 use protocol::types::journal_stats::SstMeasurement;
 
 use super::baseline::ForecastBaseline;

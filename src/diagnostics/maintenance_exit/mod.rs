@@ -8,7 +8,7 @@ use std::fmt;
 
 use protocol::maintenance::{ClusterMaintenance, copy_peers_with_maintenance_records};
 use protocol::rules::bootstrap::BootstrapProof;
-use protocol::rules::startup::{
+use protocol::rules::start_decision::{
     NonPrimaryDecision, PrimaryInNewGroup, StartDecision, decide_start, decide_without_primary,
 };
 use protocol::types::auto_recovery_property::AutoRecovery;

@@ -2,7 +2,7 @@
 //! longer than a terminal, so it ends with the advice and repeats the verdict.
 //!
 //! `member_tables`, `connectivity` and `most_advanced` render individual sections. [`overview`] is the view model of
-//! `galera-ctl status` and the dashboard, and [`summary`] renders it for a terminal.
+//! `galera-ctl status` and the dashboard, and [`status_screen`] renders it for a terminal.
 
 mod color;
 mod connectivity;
@@ -12,7 +12,7 @@ mod most_advanced;
 pub mod overview;
 #[cfg(test)]
 mod schema_reference;
-pub mod summary;
+pub mod status_screen;
 #[cfg(test)]
 mod tests;
 
@@ -80,7 +80,7 @@ impl StatusPage<'_> {
         section("Member details", &self.unhealthy_member_lines());
         section("Warnings", &self.warning_lines());
         section("What to do", &diagnosis.advice.render_lines());
-        format!("{page}\n\n{}", summary::render_verdict_and_runbook(&ClusterOverview::new(self), color))
+        format!("{page}\n\n{}", status_screen::render_verdict_and_runbook(&ClusterOverview::new(self), color))
     }
 
     /// Returns the members whose data has diverged, so that their seqnos are not comparable with the others'.

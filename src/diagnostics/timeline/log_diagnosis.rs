@@ -8,7 +8,7 @@ use galera::wsrep::WsrepStatus;
 use protocol::state::MemberState;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::datadir::{DatadirState, FileState};
-use protocol::types::forecast_measurements::ForecastMeasurements;
+use protocol::types::gcache_and_write_rate::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
 use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{

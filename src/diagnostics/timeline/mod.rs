@@ -6,9 +6,9 @@
 //! |---|---|
 //! | [`journal`], [`journal_text`] | Parsing and describing journal events |
 //! | [`log_events`], [`log_node_ids`] | Parsing the error log |
-//! | `journald` | Removing journald and syslog prefixes |
+//! | `syslog_prefixes` | Removing journald and syslog prefixes |
 //! | `member_names` | Member names for Galera node UUIDs and addresses |
-//! | `signals`, `state_intervals` | Each member's state over time |
+//! | `state_facts`, `state_intervals` | Each member's state over time |
 //! | `write_availability`, `outages` | When the cluster accepted writes, and why it did not |
 //! | `log_diagnosis` | Diagnosis from the end of the logs |
 //! | `summary`, `text`, `json`, [`html`], `svg`, [`captions`], `assets` | Rendering |
@@ -18,7 +18,6 @@ pub mod captions;
 pub mod html;
 pub mod journal;
 pub mod journal_text;
-mod journald;
 mod json;
 mod log_diagnosis;
 pub mod log_events;
@@ -27,10 +26,11 @@ mod member_names;
 #[cfg(test)]
 mod outage_tests;
 mod outages;
-mod signals;
+mod state_facts;
 mod state_intervals;
 mod summary;
 mod svg;
+mod syslog_prefixes;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -45,7 +45,7 @@ use self::log_events::{ErrorLogEntry, ErrorLogEvent, parse_error_log};
 use self::log_node_ids::LoggedNodeIds;
 use self::member_names::MemberNameIndex;
 use self::outages::{Outage, OutageFinder};
-use self::signals::LaneSignals;
+use self::state_facts::LaneSignals;
 use self::state_intervals::{MemberHistory, StateInterval};
 pub use self::summary::BRIEF_OUTAGE_COUNT;
 use self::write_availability::WriteInterval;
@@ -187,7 +187,8 @@ struct ParsedErrorLog<'a> {
 impl<'a> ParsedErrorLog<'a> {
     fn from_source(source: &'a LogSource) -> ParsedErrorLog<'a> {
         // After a power loss or a rotation with `copytruncate`, NUL bytes can precede a line.
-        let text = copy_with_client_text_masked(&journald::strip_journald_prefixes(&source.text)).replace('\0', "");
+        let text =
+            copy_with_client_text_masked(&syslog_prefixes::strip_journald_prefixes(&source.text)).replace('\0', "");
         let (events, identities) = parse_error_log(&text);
         ParsedErrorLog { source, text, events, identities }
     }
@@ -298,7 +299,7 @@ fn read_sources(
         for log in logs.iter().filter(|log| names.lane_for_source(log.source) == *name) {
             let in_range = log.events.iter().filter(|e| context.includes(e.timestamp));
             append_log_events(&mut events, in_range, lane, &log.source.file, names);
-            lane_signals.extend(signals::read_error_log(&log.text, &log.events));
+            lane_signals.extend(state_facts::read_error_log(&log.text, &log.events));
         }
         for source in sources.iter().filter(|s| s.kind == LogSourceKind::Journal && names.lane_for_source(s) == *name) {
             let in_range = journal::parse_journal(source).into_iter().filter(|e| context.includes(e.at));
@@ -307,14 +308,14 @@ fn read_sources(
                 text: names.replace_node_uuids_with_names(&e.text),
                 ..e
             }));
-            lane_signals.extend(signals::read_journal(&source.text));
+            lane_signals.extend(state_facts::read_journal(&source.text));
         }
         for live in context.live.iter().filter(|live| live.member == *name) {
-            signals::add_observation(&mut lane_signals, live);
+            state_facts::add_observation(&mut lane_signals, live);
         }
         all_signals.push(lane_signals);
     }
-    signals::order_and_correlate(&mut all_signals);
+    state_facts::order_and_correlate(&mut all_signals);
     (events, all_signals)
 }
 

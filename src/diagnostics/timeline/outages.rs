@@ -4,7 +4,7 @@ use galera::timestamp::Timestamp;
 use protocol::format::group_by_key;
 use protocol::types::cluster_topology::join_names;
 
-use super::signals::{RecoveryAction, Signal};
+use super::state_facts::{RecoveryAction, Signal};
 use super::state_intervals::{MariadbdIntervalState as State, MemberHistory};
 use super::write_availability::{WriteAvailability, WriteInterval};
 

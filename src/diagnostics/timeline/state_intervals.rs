@@ -6,7 +6,7 @@
 use galera::timestamp::Timestamp;
 use serde::Serialize;
 
-use super::signals::{LaneSignals, Signal};
+use super::state_facts::{LaneSignals, Signal};
 
 /// Maximum gap between a member's last known state and the end of the timeline that is drawn as that state. Members are
 /// observed, and their logs are copied, at slightly different times.

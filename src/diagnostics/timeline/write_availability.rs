@@ -3,7 +3,7 @@
 use galera::timestamp::Timestamp;
 use serde::Serialize;
 
-use super::signals::Signal;
+use super::state_facts::Signal;
 use super::state_intervals::{MariadbdIntervalState as State, MemberHistory, StateInterval};
 
 /// Whether the cluster accepted writes.

@@ -92,7 +92,7 @@ impl AgentClient {
 
     /// Polls the members for their agents' cached observations, which are usually about a second old. This is cheap for
     /// the agents because it triggers no new probes.
-    pub fn poll_members_cached(&self, members: &[&Member]) -> Vec<PeerStatus> {
+    pub fn poll_cached_observations(&self, members: &[&Member]) -> Vec<PeerStatus> {
         self.poll_route(members, &format!("{}?{}", routes::OBSERVATION, routes::QUERY_LATEST))
     }
 

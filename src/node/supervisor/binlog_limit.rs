@@ -61,7 +61,7 @@ fn enforce_limit(config: &MemberConfig, percent: u8) -> Result<Option<BinlogPurg
 /// be the one that archives.
 fn poll_unarchived_secs(config: &MemberConfig) -> Option<u64> {
     let polled =
-        AgentClient::from_config(config).poll_members_cached(&config.cluster.members.iter().collect::<Vec<_>>());
+        AgentClient::from_config(config).poll_cached_observations(&config.cluster.members.iter().collect::<Vec<_>>());
     let observations = polled.iter().filter_map(PeerStatus::observation);
     // Without any answer, it is unknown whether the files have been archived.
     if observations.clone().next().is_none() {

@@ -3,23 +3,23 @@
 //! A single thread owns the state machine and handles one event at a time. Slow work runs on background threads, which
 //! report back with an event. The decisions are in [`protocol::supervisor`].
 //!
-//! - `executor` executes each command, with `effects` for the disk writes, `snapshots` for the reads, and
-//!   `server_handle`, `post_sync`, `shutdown` and `isolate_before_stop` for the work on `mariadbd`.
+//! - `executor` executes each command, with `effects` for the disk writes, `local_state` for the reads, and
+//!   `server_handle`, `post_sync`, `departure_and_eviction` and `isolate_before_stop` for the work on `mariadbd`.
 //! - `request_handoff` passes control socket requests to the event loop.
 //! - `binlog_limit`, `cert_reload` and `gra_log_cleanup` are housekeeping threads, independent of the state machine.
 
 mod binlog_limit;
 mod bosh_start_marker;
 mod cert_reload;
+mod departure_and_eviction;
 mod effects;
 mod executor;
 mod gra_log_cleanup;
 mod isolate_before_stop;
+mod local_state;
 mod post_sync;
 mod request_handoff;
 mod server_handle;
-mod shutdown;
-mod snapshots;
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -135,7 +135,7 @@ impl SupervisorExecutor {
             agent_timeout: timeouts.agent,
         };
         let initial = InitialSupervisorState {
-            member_state: snapshots::load_member_state(&store),
+            member_state: local_state::load_member_state(&store),
             fence: load_fence(&store),
             consecutive_crashes: journal.crash_history(clock::now()).0.consecutive,
             started_by_bosh: bosh_start_marker::take_bosh_start_marker(&config.paths.run_dir),

@@ -23,7 +23,7 @@
 //! - **An operator's consent to lose data ends once a primary component has existed** ([`ForcedBootstrapExpiry`]).
 
 mod attempt;
-mod external_client;
+mod cf_bootstrap_request;
 mod outcome;
 mod retry_loop;
 #[cfg(test)]

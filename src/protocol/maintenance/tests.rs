@@ -4,7 +4,7 @@ use galera::table_test::check_all_rows;
 
 use super::*;
 use crate::fixtures::*;
-use crate::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
+use crate::rules::start_decision::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::observation::SupervisorPhase;
 

@@ -13,7 +13,7 @@ use std::fmt;
 use galera::release_series::ReleaseSeries;
 use galera::wsrep::WsrepLocalState;
 
-use super::divergence::{DataRank, data_rank};
+use super::data_rank::{DataRank, data_rank};
 use super::health::{HealthState, write_impairment};
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
 

@@ -167,7 +167,7 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::rules::startup::{StartDecision, decide_start};
+    use crate::rules::start_decision::{StartDecision, decide_start};
     use crate::types::auto_recovery_property::AutoRecovery;
     use crate::types::observation::{PortProbe, SupervisorPollResult};
     use crate::types::position_status::{PositionStatus, UnknownPositionReason};

@@ -7,7 +7,7 @@
 //! (`docs/src/explanation/performance.md`).
 //!
 //! **Invariant:** a joint bootstrap makes no decision about data. The starting position is proven beforehand, and each
-//! participant must pass the join rule against it ([`super::startup::can_join_joint_bootstrap`]). If a participant does
+//! participant must pass the join rule against it ([`super::start_decision::can_join_joint_bootstrap`]). If a participant does
 //! not connect, no component forms and all are stopped again. If the most advanced member is lost before it has
 //! donated, Galera finds no node with complete state, so the others do not become primary and recovery starts over
 //! (tested in `spec/cluster/auto_recovery_spec.rb`).

@@ -13,7 +13,7 @@
 //! - [`leave_with_unreadable_config`]: the same question for a member whose configuration cannot be loaded.
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
-//! - [`startup`]: the start decision, which combines the join, PC recovery and bootstrap rules.
+//! - [`start_decision`]: the start decision, which combines the join, PC recovery and bootstrap rules.
 //! - [`joint_bootstrap`], [`force_advice`], [`primary_origin`]: joint, forced and manual bootstraps.
 //! - [`donor_selection`]: which members can donate a state transfer.
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
@@ -21,7 +21,7 @@
 //!
 //! Rules for client traffic: [`health`], [`switchover`].
 //!
-//! Members whose data differs: [`divergence`], [`repair`].
+//! Members whose data differs: [`data_rank`], [`repair`].
 //!
 //! Disk space: [`full_disks`], [`binlog_limit`].
 //!
@@ -30,7 +30,7 @@
 pub mod arbitrator;
 pub mod binlog_limit;
 pub mod bootstrap;
-pub mod divergence;
+pub mod data_rank;
 pub mod donor_selection;
 pub mod eviction;
 pub mod force_advice;
@@ -45,5 +45,5 @@ pub mod position;
 pub mod primary_component;
 pub mod primary_origin;
 pub mod repair;
-pub mod startup;
+pub mod start_decision;
 pub mod switchover;

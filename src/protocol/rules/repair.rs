@@ -6,7 +6,7 @@ use std::fmt;
 use galera::position::Position;
 use galera::wsrep::WsrepStatus;
 
-use super::divergence::{DataRank, data_rank};
+use super::data_rank::{DataRank, data_rank};
 use super::donor_selection::donor_block_reason;
 use super::join::JoinAllowed;
 use crate::types::observation::{Observation, PeerStatus};

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::divergence::data_rank;
+use super::data_rank::data_rank;
 use super::health::{HealthPolicy, HealthState, evaluate_health, is_healthy_and_unimpaired};
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::cluster_topology::Member;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::running::startup_watchdog::RestartReason;
-use crate::rules::startup::StartDecision;
+use crate::rules::start_decision::StartDecision;
 
 /// Delay before retrying after a local failure, such as a failed disk write or process start.
 pub(super) const LOCAL_FAILURE_RETRY_DELAY: Duration = Duration::from_secs(30);

@@ -10,7 +10,7 @@ use super::transitions::Effect;
 use super::transitions::stop::RemainingComponent;
 use crate::exit_codes::ProgramExit;
 use crate::log_event::LogEvent;
-use crate::rules::startup::StartDecision;
+use crate::rules::start_decision::StartDecision;
 use crate::state::MemberState;
 use crate::types::cluster_topology::Member;
 use crate::types::control::{ControlReply, ControlRequest};

@@ -4,7 +4,7 @@
 //! valid.
 
 use crate::log_event::LogLevel;
-use crate::rules::startup::{NoPrimaryReason, NoPrimaryWaitDetails, StartDecision, WaitReason};
+use crate::rules::start_decision::{NoPrimaryReason, NoPrimaryWaitDetails, StartDecision, WaitReason};
 use crate::types::cluster_topology::join_names;
 use crate::types::observation::PeerStatus;
 

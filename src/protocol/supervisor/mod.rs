@@ -22,13 +22,13 @@
 //!
 //! | Module | Handles |
 //! |---|---|
-//! | `stopped` | `Preparing`, `RecoveringPosition` and `Waiting`, up to the start decision |
+//! | `before_start` | `Preparing`, `RecoveringPosition` and `Waiting`, up to the start decision |
 //! | [`running`] | `Running`: probes, watchdogs, promotion and the steps after Synced |
 //! | [`stopping`] | The steps before the stop signal, `Stopping` and `Exiting` |
 //! | `requests`, `data_requests` | Requests on the control socket |
 //! | `auto_bootstrap`, `sst_fsync`, `maintenance` | Work that is not tied to one stage |
 //! | [`transitions`] | The disk writes that each step needs, and their order |
-//! | `effects` | The result of those writes |
+//! | `effect_results` | The result of those writes |
 //!
 //! Timers only decide *when* a transition happens. [`transitions`] has no clock, and the model checker tries each
 //! transition at every point.
@@ -36,17 +36,17 @@
 pub mod activity_text;
 mod auto_bootstrap;
 pub mod backoff;
+mod before_start;
 pub mod command;
 mod data_requests;
 mod decision_log;
-mod effects;
+mod effect_results;
 pub mod event;
 mod maintenance;
 mod requests;
 pub mod running;
 mod sst_fsync;
 mod status;
-mod stopped;
 pub mod stopping;
 mod task_timer;
 #[cfg(test)]
@@ -62,12 +62,12 @@ use galera::uuid::Uuid;
 
 use self::auto_bootstrap::AutoBootstrapAttempts;
 use self::backoff::RestartBackoff;
+use self::before_start::{RecoveredData, StartWait};
 use self::command::{AfterInspection, SupervisorCommand};
 use self::event::{LocalSnapshot, PollSnapshot, ServerEvent, StoredMemberState, SupervisorEvent};
 use self::running::RunningServer;
 use self::running::startup_watchdog::WatchdogTimeouts;
 use self::sst_fsync::SstFsyncTracker;
-use self::stopped::{RecoveredData, StartWait};
 use self::stopping::StoppingServer;
 use crate::log_event::LogEvent;
 use crate::maintenance::override_and_cooldown::{MAX_OVERRIDE_DURATION, MaintenanceOverrideAndCooldown};

@@ -8,7 +8,7 @@ use super::running::{RunningServer, SupervisedProcess};
 use super::{Supervisor, SupervisorStage};
 use crate::maintenance::BlockedByMaintenance;
 use crate::rules::force_advice::{ForcedBootstrapAdvice, advise_forced_bootstrap};
-use crate::rules::startup::WaitReason;
+use crate::rules::start_decision::WaitReason;
 use crate::types::fence::Fence;
 use crate::types::observation::{PeerStatus, SupervisedServerStatus, SupervisorPhase, SupervisorStatus};
 

@@ -4,7 +4,7 @@
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process_and_crashes`],
-//!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`forecast_measurements`], [`journal_stats`] and
+//!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`gcache_and_write_rate`], [`journal_stats`] and
 //!   [`arbitrator`].
 
 pub mod arbitrator;
@@ -16,7 +16,7 @@ pub mod datadir;
 pub mod disk_usage;
 pub mod epoch;
 pub mod fence;
-pub mod forecast_measurements;
+pub mod gcache_and_write_rate;
 pub mod joint_bootstrap_plan;
 pub mod journal_stats;
 pub mod maintenance;

@@ -10,7 +10,7 @@ use host::sql::{SqlProberWithFallbackConnection, query_name_value_pairs};
 use mysql::Conn;
 use operations::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
 use operations::write_rate::WriteRateMeter;
-use protocol::types::forecast_measurements::ForecastMeasurements;
+use protocol::types::gcache_and_write_rate::ForecastMeasurements;
 
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 /// Time spent on an observation after which its status query is skipped, because health checks and decisions wait for

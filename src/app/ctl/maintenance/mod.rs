@@ -4,7 +4,7 @@
 //! The commands are idempotent: a later run finds the first run's record and resends it, and simultaneous runs write
 //! equivalent records.
 
-mod controller;
+mod enable_and_disable;
 pub mod output;
 
 use std::time::Duration;
@@ -20,7 +20,7 @@ use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
 use tooling::cli::{self, examples, print_error};
 
-use self::controller::{EnableMaintenanceRequest, MaintenanceController};
+use self::enable_and_disable::{EnableMaintenanceRequest, MaintenanceController};
 use super::JsonArgs;
 
 /// Duration of a maintenance if neither `--for` nor `--until` is given.

@@ -1,11 +1,11 @@
-//! Rolling operations, which work on one member at a time: [`restart`], [`repair`] and [`schema`] changes.
+//! Rolling operations, which work on one member at a time: [`restart`], [`repair`] and [`schema_change`] changes.
 //!
 //! The fence and the client drain are both leases. If the command dies, they expire and the member starts and takes
 //! clients under the normal rules.
 
 pub mod repair;
 pub mod restart;
-pub mod schema;
+pub mod schema_change;
 
 use std::time::{Duration, Instant};
 

@@ -13,7 +13,7 @@ use protocol::types::observation::{
 
 use super::*;
 use crate::status_page::overview::{ClusterOverview, MemberRole, Verdict};
-use crate::status_page::summary::render_status_screen;
+use crate::status_page::status_screen::render_status_screen;
 
 fn overview_of(diagnosis: &Diagnosis, peers: &[PeerStatus]) -> ClusterOverview {
     let observed_at = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);

@@ -35,7 +35,7 @@ use galera::uuid::Uuid;
 
 use super::{MemberCommand, MemberQueue, find_peer};
 use crate::rules::bootstrap::{BootstrapMethod, BootstrapProof};
-use crate::rules::startup::can_join_joint_bootstrap;
+use crate::rules::start_decision::can_join_joint_bootstrap;
 use crate::state::{BootstrapIntent, JointParticipation, MemberNameAndInstanceId};
 use crate::supervisor::transitions::EpochStamp;
 use crate::types::cluster_topology::ClusterTopology;

@@ -38,7 +38,7 @@ use super::task_timer::RecurringTaskTimer;
 use super::transitions::{PcRecoveryBaseline, ServerProbeResult, StartOptions};
 use super::{FAST_POLL_INTERVAL, POLL_INTERVAL, Supervisor, SupervisorStage};
 use crate::log_event::LogEvent;
-use crate::rules::startup::{NonPrimaryDecision, decide_without_primary};
+use crate::rules::start_decision::{NonPrimaryDecision, decide_without_primary};
 use crate::types::observation::{SqlProbe, StartMode};
 use crate::types::position_status::UnknownPositionDetail;
 use crate::types::process_and_crashes::ProcessId;

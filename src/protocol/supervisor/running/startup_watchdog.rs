@@ -8,7 +8,7 @@ use galera::log_markers::StateTransferKind;
 
 use crate::maintenance::BlockedByMaintenance;
 use crate::rules::pc_recovery::PcRecoveryBlocked;
-use crate::rules::startup::PrimaryInNewGroup;
+use crate::rules::start_decision::PrimaryInNewGroup;
 use crate::types::observation::{SstProgress, StartMode, TransferStall};
 
 /// Time without a reachable primary component after which a joiner is aborted. Galera itself would wait 30 s. A

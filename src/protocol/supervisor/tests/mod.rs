@@ -1,11 +1,11 @@
 //! Tests of the whole [`Supervisor`]. [`TestExecutor`] answers its synchronous commands from fixtures, and each test
 //! supplies the results of background commands.
 
+mod before_start;
 mod random_events;
 mod requests;
 mod running;
 mod sst_fsync;
-mod stopped;
 mod stopping;
 
 use galera::table_test::check_all_rows;

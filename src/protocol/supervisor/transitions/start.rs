@@ -9,7 +9,7 @@ use crate::log_event::LogEvent;
 use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::donor_selection::{DonorSelection, select_donors};
 use crate::rules::join::{JoinAllowed, JoinRefused};
-use crate::rules::startup::{NonPrimaryDecision, StartDecision};
+use crate::rules::start_decision::{NonPrimaryDecision, StartDecision};
 use crate::state::{BootstrapIntent, BootstrapProgress, MemberState};
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::cluster_topology::join_names;

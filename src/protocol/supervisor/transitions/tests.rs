@@ -18,7 +18,7 @@ use crate::rules::bootstrap::prove_first_deploy;
 use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::position::LastRunEvidence;
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
-use crate::rules::startup::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
+use crate::rules::start_decision::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
 use crate::state::{
     BootstrapIntent, CleanShutdown, JointParticipation, MemberNameAndInstanceId, PendingEpoch, PendingJoin,
     SyncedMemberSnapshot,

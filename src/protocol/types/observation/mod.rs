@@ -26,7 +26,7 @@ use super::consistency::ConsistencyStatus;
 use super::datadir::DatadirState;
 use super::disk_usage::DiskUsage;
 use super::fence::{Fence, OperationOutcome};
-use super::forecast_measurements::ForecastMeasurements;
+use super::gcache_and_write_rate::ForecastMeasurements;
 use super::journal_stats::JournalStats;
 use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};

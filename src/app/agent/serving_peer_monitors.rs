@@ -12,7 +12,7 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain::fetch_proxy_statuses;
 use host::config::MemberConfig;
-use protocol::rules::divergence::{DataRank, data_rank};
+use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
 use protocol::rules::switchover::any_proxy_draining;
 use protocol::types::observation::Observation;
@@ -74,7 +74,7 @@ fn poll_for_serving_peer(
     last_serving: &mut BTreeMap<u32, Option<Instant>>,
 ) -> bool {
     let (client, Ok((_, others))) = (AgentClient::from_config(config), config.self_and_peers()) else { return false };
-    for peer in client.poll_members_cached(&others) {
+    for peer in client.poll_cached_observations(&others) {
         let is_draining =
             || fetch_proxy_statuses(&client, &peer.member).is_ok_and(|statuses| any_proxy_draining(&statuses));
         let last = last_serving.entry(peer.member.index).or_insert_with(|| Some(Instant::now()));
@@ -116,7 +116,7 @@ impl BetterPeerMonitor {
 /// Returns whether a peer with a better rank than `own_rank` accepts new clients. A draining peer does not count.
 fn poll_for_better_peer(config: &MemberConfig, policy: HealthPolicy, own_rank: DataRank) -> bool {
     let (client, Ok((_, others))) = (AgentClient::from_config(config), config.self_and_peers()) else { return false };
-    client.poll_members_cached(&others).iter().any(|peer| {
+    client.poll_cached_observations(&others).iter().any(|peer| {
         peer.observation().is_some_and(|o| data_rank(o) < own_rank && is_healthy_and_unimpaired(o, policy))
             && fetch_proxy_statuses(&client, &peer.member).is_ok_and(|statuses| !any_proxy_draining(&statuses))
     })

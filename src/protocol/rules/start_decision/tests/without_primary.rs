@@ -9,7 +9,7 @@ use crate::fixtures::{
 };
 use crate::rules::bootstrap::BootstrapRefused;
 use crate::rules::pc_recovery::PcRecoveryBlocked;
-use crate::rules::startup::{
+use crate::rules::start_decision::{
     NonPrimaryDecision, RejectedStartOption, StartDecision, WaitReason, decide_start, decide_without_primary,
 };
 use crate::state::{BootstrapIntent, JointParticipation, MemberNameAndInstanceId};

@@ -78,7 +78,7 @@ fn add_to_path(bin_dir: &Path, profile_dir: &Path) -> Result<()> {
 
 fn ensure_only_root_can_write(dir: &Path) -> Result<()> {
     let is_safe = match safe_path::open_dir_safely(dir, false)? {
-        SafeDirLookup::Opened(opened) => safe_path::is_writable_only_by_root(&opened)?,
+        SafeDirLookup::Opened(opened) => safe_path::is_root_only_or_sticky_root_dir(&opened)?,
         SafeDirLookup::UntrustedAncestor => false,
     };
     ensure!(is_safe, "users other than root can modify {}, so galera-ctl is not installed there", dir.display());

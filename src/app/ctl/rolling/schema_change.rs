@@ -9,7 +9,7 @@ use clap::Subcommand;
 use host::agent_api::proxy_drain::wait_for_proxy_statuses;
 use host::config::MemberConfig;
 use host::sql::{self, connect_for_long_statements};
-use host::{print_line, rotation};
+use host::{out_of_rotation, print_line};
 use mysql::prelude::Queryable;
 use operations::rolling_work_precheck::{check_clients_can_drain, is_rsu_safe};
 use protocol::exit_codes::ProgramExit;
@@ -76,7 +76,7 @@ impl SchemaSubcommand {
         if let Err(blocker) = operation.check_preconditions(&poll_members(config)) {
             return Ok(print_refusal(&blocker));
         }
-        let out_of_service = rotation::is_out_of_rotation(&config.paths.state_dir);
+        let out_of_service = out_of_rotation::is_out_of_rotation(&config.paths.state_dir);
         if let Err(blocker) =
             check_clients_can_drain(&local.name, out_of_service, &wait_for_proxy_statuses(&operation.client, local)?)
         {

@@ -19,7 +19,7 @@ use crate::exit_codes::ProgramExit;
 use crate::log_event::{LogEvent, LogLevel};
 use crate::rules::join::{JoinRefused, explain_full_disk};
 use crate::rules::position::detect_position_regression;
-use crate::rules::startup::{StartDecision, decide_start};
+use crate::rules::start_decision::{StartDecision, decide_start};
 use crate::shell_commands::ABANDON_DATA_COMMAND;
 use crate::state::{DatadirFingerprint, MemberState};
 use crate::types::datadir::{DatadirState, FileState};

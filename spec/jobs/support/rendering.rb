@@ -93,9 +93,9 @@ module Rendering
     expect(text).to eq(File.read(path)), "differs from spec/golden/#{file}; UPDATE_GOLDEN=1 regenerates it"
   end
 
-  # Returns the paths of all executables from the most recent Cargo build.
+  # Returns the paths of all executables from the LAB_PROFILE build, or else from the most recent Cargo build.
   def self.programs
-    built = Dir[File.join(RELEASE_DIR, 'target/{release,debug}/mariadb-galera')].max_by { |f| File.mtime(f) }
+    built = Dir[File.join(RELEASE_DIR, 'target', ENV.fetch('LAB_PROFILE', '{release,debug}'), 'mariadb-galera')].max_by { |f| File.mtime(f) }
     raise 'the executables are not built: run cargo build' unless built
     Lab::Packages.link_programs(File.dirname(built)) | [File.join(File.dirname(built), 'galera-backup')]
   end

@@ -99,11 +99,19 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   # Covers: T8
   it 'is aborted by the donor when the joiner disappears silently, which frees the donor' do
-    from = start_sst_to_mysql2
+    # Hold the donor until the joiner is isolated. A compressed SST fits in the socket buffer, so it would succeed once connected.
+    hold = 'until [ -e /tmp/joiner-isolated ]; do sleep 0.2; done'
+    from = with_program_wrapper(0, 'wsrep_sst_mariabackup', hold) do
+      with_program_wrapper(1, 'wsrep_sst_mariabackup', hold) do
+        start_sst_to_mysql2.tap { |source| wait('the donor script to start') { scripts(source).any? } }
+      end
+    end
     lab.isolate(2)
+    expect(lab.exec(from, 'touch', '/tmp/joiner-isolated')).to be_ok
     # TCP alone would take minutes to notice.
     wait("#{from} to be Synced again", 120) { synced?(from) }
-    wait('the donor to log the reason') { log(from).match?(/sst.aborted .*the joiner is gone or hung/) }
+    transfer_log = -> { log(from, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(10).join }
+    expect(log(from)).to match(/sst.aborted .*the joiner is gone or hung/), -> { "the transfer ended in another way:\n#{transfer_log.call}" }
     wait('the SST scripts on the donor to exit') { scripts(from).empty? }
     # At shutdown, Galera waits for the receiver of an IST until TCP times out.
     lab.monit(from, 'stop', 'mariadb')

@@ -79,6 +79,11 @@ impl DonorWatchdog {
             .is_none()
     }
 
+    /// Returns whether a transfer was running at the last sample.
+    pub fn has_transfer(&self) -> bool {
+        self.last_progress_at.is_some()
+    }
+
     /// Returns the idle time and timeout of the outgoing transfer, or `None` if there is no transfer.
     pub fn transfer_stall(&self, timeout: Duration, now: Instant) -> Option<TransferStall> {
         let stalled_secs = now.saturating_duration_since(self.last_progress_at?).as_secs();

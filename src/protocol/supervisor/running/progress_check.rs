@@ -32,9 +32,11 @@ impl Supervisor {
         if server.non_primary_wsrep().is_none() {
             self.commands.push(SupervisorCommand::LoadMaintenance);
         }
-        // A sample reads the error log and `/proc`, so take none from a server that no watchdog applies to.
-        let is_donor = server.has_local_state(WsrepLocalState::Donor);
+        // A busy donor can miss an SQL probe, which must not restart its stall timer.
+        let is_donor = server.has_local_state(WsrepLocalState::Donor)
+            || server.last_wsrep().is_none() && server.donor_watchdog.has_transfer();
         let is_catching_up = server.is_starting() || server.has_local_state(WsrepLocalState::Joined);
+        // A sample reads the error log and `/proc`, so take none from a server that no watchdog applies to.
         if is_donor || is_catching_up || server.disconnected_since.is_some() || server.isolated_for_shutdown {
             // Listing the ports makes the kernel walk all its connections, and matters only for an adopted server.
             let check_client_port = server.process.start_mode == StartMode::Adopted && server.is_socket_closed;

@@ -135,6 +135,24 @@ fn stalled_donation_is_aborted_outside_maintenance() {
     }
 }
 
+// Covers: T8
+#[test]
+fn unanswered_probe_does_not_restart_the_donor_stall_timer() {
+    let mut vm = TestExecutor::synced();
+    let donor = || wsrep_in(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
+    let sst_scripts = vec![ProcessId { pid: 99, start_ticks: 1 }];
+    vm.sample.donation = Some(OutgoingTransferSample { sst_scripts, ..Default::default() });
+    // An unanswered probe alone does not start the timer.
+    vm.probe(None);
+    assert!(!vm.at(1).tick().contains("MeasureDonation"));
+    vm.probe(donor());
+    assert!(vm.at(2).tick().contains("MeasureDonation"));
+    vm.at(100).probe(None);
+    vm.at(101).tick();
+    vm.at(102).probe(donor());
+    assert_eq!(vm.first_second_with("KillDonorScripts sst.aborted"), Some(753));
+}
+
 #[test]
 fn each_loss_of_quorum_is_logged_once() {
     let mut vm = TestExecutor::synced();

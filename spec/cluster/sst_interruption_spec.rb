@@ -110,8 +110,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(lab.exec(from, 'touch', '/tmp/joiner-isolated')).to be_ok
     # TCP alone would take minutes to notice.
     wait("#{from} to be Synced again", 120) { synced?(from) }
-    transfer_log = -> { log(from, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(10).join }
-    expect(log(from)).to match(/sst.aborted .*the joiner is gone or hung/), -> { "the transfer ended in another way:\n#{transfer_log.call}" }
+    transfer_log = log(from, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(10).join
+    wait("the donor to log the reason; its transfer ended with:\n#{transfer_log}") { log(from).match?(/sst.aborted .*the joiner is gone or hung/) }
     wait('the SST scripts on the donor to exit') { scripts(from).empty? }
     # At shutdown, Galera waits for the receiver of an IST until TCP times out.
     lab.monit(from, 'stop', 'mariadb')

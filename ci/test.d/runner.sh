@@ -167,7 +167,7 @@ print_failures() {
     echo "FAILED: $name"
     if [ -s "$results/$name.json" ]; then
       jq -r '[.examples[] | select(.status == "failed")][:3][]
-        | "\(.file_path):\(.line_number) \(.full_description[:160])\n  \(.exception.message | gsub("\\s+"; " ") | .[:400])"' "$results/$name.json"
+        | "\(.file_path):\(.line_number) \(.full_description[:160])\n  \(.exception.message | gsub("\\s+"; " ") | .[:1000])"' "$results/$name.json"
     else
       grep -m 6 -A 1 -E '^(error|thread .* panicked)' "$results/$name.out" | cut -c1-400
     fi

@@ -164,10 +164,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.isolate(arbitrator)
     wait('a primary component of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') && persisted_view_size(i) == 2 } }
     write(0, 'the arbitrator has not seen this')
-    # Skip the components from before the power loss: the last of them also had two members.
-    components = -> { log(0, 'mariadb/mariadb.err.log').split('Passing config to GCS').drop(1).map { |run| run.scan(/memb_num = \d/) } }
-    earlier_runs = components.call.size
-    power_cycle_with_stale_peer { components.call.drop(earlier_runs).flatten.last == 'memb_num = 2' || garbd.nil? }
+    power_cycle_with_stale_peer { rejected_by_first_member?(arbitrator) || garbd.nil? }
     start_all_and_wait
     expect_nothing_lost(lab.members)
   ensure

@@ -112,11 +112,34 @@ RSpec.describe 'automatic recovery', type: :cluster do
       isolate_and_wait(2)
       wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
       write(0, 'the late member does not have this')
-      # Either Galera connects to mysql/2, or its agent answers first and the two abort PC recovery.
-      power_cycle_with_stale_peer { wsrep(2, 'cluster_size') == '2' || [0, 1].any? { |i| log(i).include?('mysql/2 is running without quorum and is behind') } }
+      # Its agent answers, so the two abort PC recovery. An earlier example may have logged the same reason.
+      logs = [0, 1].map { |i| Lab::LogTail.new(lab.vm(i), Lab::LogTail::SUPERVISOR) }
+      power_cycle_with_stale_peer { logs.any? { |it| it.read.include?('mysql/2 is running without quorum and is behind') } }
       wait_healthy(limit: 200)
       expect_nothing_lost
     ensure
+      lab.heal
+    end
+
+    # A stale member that connects between the new view and its state exchange rolls the cluster back. That window is too short
+    # to hit reliably, so this checks that the member cannot connect at all.
+    # Covers: T2
+    it 'rejects a stale member until PC recovery is complete, and then lets it merge' do
+      before = epoch_history(0)
+      isolate_and_wait(2)
+      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
+      write(0, 'the rejected member does not have this')
+      # Block its agent, or the two would see that it is behind and abort PC recovery.
+      close_group_port(2, 9200)
+      stale_pid = lab.mariadbd(2)
+      power_cycle_with_stale_peer { rejected_by_first_member?(2) }
+      open_group_port(2)
+      wait_healthy
+      expect_nothing_lost
+      expect([epoch_history(0), lab.mariadbd(2)]).to eq([before, stale_pid])
+      expect(rows(0, 'SELECT ip FROM mysql.wsrep_allowlist')).to be_empty
+    ensure
+      open_group_port(2)
       lab.heal
     end
 

@@ -346,6 +346,7 @@ fn bootstrap_manually(world: &mut SimWorld, i: usize) {
         position,
         group_name: None,
         donors: Vec::new(),
+        allowed_members: Vec::new(),
         datadir_fingerprint: None,
     };
     world.start_server(i, &options);

@@ -6,6 +6,7 @@ require 'io/wait'
 require 'socket'
 require 'yaml'
 require_relative '../../../ci/lab.d/lab'
+require_relative '../../../ci/lab.d/log_tail'
 
 # Helpers for specs that run against a lab cluster. Every wait has a timeout and a label that names the awaited event.
 module ClusterSpec
@@ -71,13 +72,23 @@ module ClusterSpec
   def wait_healthy(instances = lab.members, limit: 120)
     # wsrep_cluster_size includes arbitrators.
     size = instances.size + lab.instances_with_job('arbitrator').size
-    wait("#{instances.join(', ')} to be Synced in one component of #{size}", limit) do
-      instances.all? { |i| synced?(i, cluster_size: size.to_s) }
+    with_supervisor_status_on_timeout(instances) do
+      wait("#{instances.join(', ')} to be Synced in one component of #{size}", limit) do
+        instances.all? { |i| synced?(i, cluster_size: size.to_s) }
+      end
     end
     # Until a supervisor has seen Synced, it treats mariadbd as still starting and unable to handle SIGTERM.
     wait('the supervisors to report serving') { instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) } }
     # The epoch history is on disk once the member state names the current epoch.
     wait('every member to persist its epoch') { instances.all? { |i| member_state(i).dig('data', 'epoch_id') && member_state(i).dig('join', 'pending').nil? } }
+  end
+
+  # Adds each supervisor's status to the error, because a CI system may keep nothing but the failure message.
+  def with_supervisor_status_on_timeout(instances)
+    yield
+  rescue Lab::Error => e
+    statuses = instances.map { |i| "#{i}: #{supervisor(i)&.values_at('phase', 'detail')&.join(': ')&.slice(0, 250) || 'no supervisor'}" }
+    raise e.exception([e.message, *statuses].join("\n"))
   end
 
   # A member persists a peer that became Synced after it only some seconds later. Until then different rules apply to the member.
@@ -228,18 +239,26 @@ module ClusterSpec
 
   def open_group_port(instance) = lab.exec(instance, 'nft', 'delete table inet galera')
 
-  # Power-cycles mysql/0 and mysql/1, and lets the isolated peer reconnect before the two can reach each other. The block returns
-  # true once that peer has reconnected.
-  def power_cycle_with_stale_peer(&stale_peer_connected)
+  # Power-cycles mysql/0 and mysql/1, and heals the partition of the isolated peer once both have started mariadbd. The two
+  # cannot reach each other's Galera port until the block returns true.
+  def power_cycle_with_stale_peer(&condition)
     lab.power_off(0, 1)
     lab.power_on(1)
     close_group_port(1)
     lab.power_on(0)
     wait('mariadbd to start on both members') { [0, 1].all? { |i| lab.mariadbd(i) } }
     lab.heal
-    wait('the isolated peer to reconnect', &stale_peer_connected)
+    wait('the isolated peer to try to reconnect', &condition)
   ensure
     open_group_port(1)
+  end
+
+  # Returns whether the running mariadbd of mysql/0 has rejected a Galera connection from `peer`. Fails if it has accepted one.
+  def rejected_by_first_member?(peer)
+    run = log(0, 'mariadb/mariadb.err.log').split('Starting MariaDB').last
+    return false unless run.match?(/\A.* as process #{lab.mariadbd(0)}$/)
+    expect(run.lines.grep(/connection established to .*#{Regexp.escape(lab.address(peer))}:/)).to be_empty
+    run.include?("Connection not allowed, IP #{lab.address(peer)} ")
   end
 
   def with_program_wrapper(...) = lab.with_program_wrapper(...)

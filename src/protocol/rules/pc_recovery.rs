@@ -43,7 +43,7 @@ pub enum PcRecoveryDecision {
     Ready {
         members: Vec<String>,
         /// True if the members get new gcomm UUIDs, so that a node that is still running and reconnects later shares no
-        /// view with them.
+        /// view with them. Such a node is also kept from connecting until the view has formed.
         use_new_uuids: bool,
     },
     Blocked(PcRecoveryBlocked),

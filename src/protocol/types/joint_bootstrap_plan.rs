@@ -35,6 +35,10 @@ impl JointBootstrap {
         Some(SavedView::new_synthetic(my_uuid, members))
     }
 
+    pub fn member_names(&self) -> Vec<String> {
+        self.view_members.iter().map(|view_member| view_member.member.clone()).collect()
+    }
+
     pub fn gcomm_uuid_for(&self, member: &str) -> Option<Uuid> {
         Some(self.view_members.iter().find(|view_member| view_member.member == member)?.gcomm_uuid)
     }

@@ -238,12 +238,19 @@ impl Transitions<'_> {
             None => builder.push(Effect::ResetStateUuid),
         }
         builder.push(Effect::MoveGvwstate);
-        let joint_view = request.joint_bootstrap.as_ref().and_then(|joint| joint.saved_view_for(self.member_name));
-        let mode = if joint_view.is_some() { StartMode::JointBootstrap } else { StartMode::Bootstrap };
-        joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
+        let joint = request.joint_bootstrap.as_ref();
+        let (mode, participants) = match joint.and_then(|joint| Some((joint, joint.saved_view_for(self.member_name)?)))
+        {
+            Some((joint, view)) => {
+                builder.push(Effect::WriteJointView(view));
+                (StartMode::JointBootstrap, joint.member_names())
+            }
+            None => (StartMode::Bootstrap, Vec::new()),
+        };
         // After this write, a crash commits the pending epoch, because the member may have been primary unobserved.
         builder.update_state(|state| state.record_upcoming_server_start(true));
-        builder.finish_with_start(mode, request.expected_position, Vec::new())
+        let options = builder.start_options(mode, request.expected_position);
+        builder.finish_with_start(options.restricted_to(participants, self.member_name))
     }
 
     /// Makes the member's non-primary component primary with `pc.bootstrap`, without a restart. The consumed fence and

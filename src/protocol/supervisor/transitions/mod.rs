@@ -123,9 +123,30 @@ pub struct StartOptions {
     pub group_name: Option<String>,
     /// Value for `wsrep_sst_donor`. If empty, Galera picks any donor.
     pub donors: Vec<String>,
+    /// The only members that Galera may connect to until the server has initialized its storage engines, which follows
+    /// its first primary view. Includes this member. If empty, any node may connect.
+    ///
+    /// Galera forms a saved view in two steps: gcomm declares it primary, and a state exchange then picks the position.
+    /// If a running node from an older view connects between the two, the exchange continues from *that node's*
+    /// position ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`), and the members that are ahead abort.
+    pub allowed_members: Vec<String>,
     /// Fingerprint of the data files before the start. Set only for PC recovery, where the member may turn out to be
     /// behind and request a state transfer.
     pub datadir_fingerprint: Option<DatadirFingerprint>,
+}
+
+impl StartOptions {
+    /// Returns these options with [`Self::allowed_members`] set to `members`. The others among them become the
+    /// preferred donors, because an IST from any other node would be rejected too.
+    fn restricted_to(self, members: Vec<String>, own_name: &str) -> StartOptions {
+        let mut donors: Vec<String> = members.iter().filter(|name| *name != own_name).cloned().collect();
+        if !donors.is_empty() {
+            // The empty name allows any donor as a fallback, because the option also applies to later transfers. If
+            // Galera falls back during this start, the rejected IST aborts `mariadbd`, which then joins normally.
+            donors.push(String::new());
+        }
+        StartOptions { donors, allowed_members: members, ..self }
+    }
 }
 
 /// ID and creation time for a new epoch. The caller supplies them so that transitions stay deterministic.
@@ -437,10 +458,21 @@ impl EffectBuilder {
         self.push(position.map_or(Effect::ClearGrastateSeqno, Effect::WriteGrastateUuid));
     }
 
-    /// Appends the start of `mariadbd`, with the group name of the latest or pending epoch, and returns all effects.
-    fn finish_with_start(mut self, mode: StartMode, position: Option<Position>, donors: Vec<String>) -> Vec<Effect> {
-        let group_name = self.state.epoch_history_with_pending().group_name().map(str::to_owned);
-        self.push(Effect::StartServer(StartOptions { mode, position, group_name, donors, datadir_fingerprint: None }));
+    /// Returns the default options for a start, with the group name of the latest or pending epoch.
+    fn start_options(&self, mode: StartMode, position: Option<Position>) -> StartOptions {
+        StartOptions {
+            mode,
+            position,
+            group_name: self.state.epoch_history_with_pending().group_name().map(str::to_owned),
+            donors: Vec::new(),
+            allowed_members: Vec::new(),
+            datadir_fingerprint: None,
+        }
+    }
+
+    /// Appends the start of `mariadbd`, and returns all effects.
+    fn finish_with_start(mut self, options: StartOptions) -> Vec<Effect> {
+        self.push(Effect::StartServer(options));
         self.effects
     }
 }

@@ -14,6 +14,7 @@ use crate::state::{BootstrapIntent, BootstrapProgress, MemberState};
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::cluster_topology::join_names;
 use crate::types::epoch::EpochHistory;
+use crate::types::joint_bootstrap_plan::JointBootstrap;
 use crate::types::observation::{PeerStatus, StartMode};
 
 impl StartDecision {
@@ -47,7 +48,9 @@ impl Transitions<'_> {
                 self.start_join(allowed, epoch_history, inputs, peers)
             }
             StartDecision::JoinJointBootstrap(intent) => self.start_joint_participant(intent, inputs),
-            StartDecision::PcRecovery { use_new_uuids, .. } => self.start_pc_recovery(*use_new_uuids, inputs),
+            StartDecision::PcRecovery { members, use_new_uuids } => {
+                self.start_pc_recovery(members, *use_new_uuids, inputs)
+            }
             StartDecision::FirstDeploy(proof) => self.start_first_bootstrap(proof, inputs),
             StartDecision::Coordinate(proof) => coordinate_bootstrap(proof, peers),
         }
@@ -106,7 +109,8 @@ impl Transitions<'_> {
             DonorSelection::AllBlocked(_) => return Vec::new(),
         };
         builder.effects.extend(donor_choice_event(&donors).map(Effect::Log));
-        builder.finish_with_start(StartMode::Join, inputs.position, donor_names)
+        let options = StartOptions { donors: donor_names, ..builder.start_options(StartMode::Join, inputs.position) };
+        builder.finish_with_start(options)
     }
 
     /// Marks the member as diverged if the join was refused because the primary component lacks some of its data.
@@ -130,8 +134,8 @@ impl Transitions<'_> {
 
     /// Starts `mariadbd` with its saved view for PC recovery.
     /// [`check_pc_recovery`](crate::rules::pc_recovery::check_pc_recovery) decides whether the view needs new gcomm
-    /// UUIDs.
-    fn start_pc_recovery(&self, use_new_uuids: bool, inputs: &ServerStartInputs) -> Vec<Effect> {
+    /// UUIDs. It does if a stale node may reconnect, so only the view's `members` may then connect.
+    fn start_pc_recovery(&self, members: &[String], use_new_uuids: bool, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
@@ -144,14 +148,12 @@ impl Transitions<'_> {
             .cloned()
             .into_iter()
             .for_each(|view| builder.push(Effect::WritePcRecoveryView { view, use_new_uuids }));
-        let effects = builder.finish_with_start(StartMode::PcRecovery, inputs.position, Vec::new());
-        let with_fingerprint = |effect| match effect {
-            Effect::StartServer(options) => {
-                Effect::StartServer(StartOptions { datadir_fingerprint: inputs.datadir_fingerprint, ..options })
-            }
-            other => other,
+        let options = StartOptions {
+            datadir_fingerprint: inputs.datadir_fingerprint,
+            ..builder.start_options(StartMode::PcRecovery, inputs.position)
         };
-        effects.into_iter().map(with_fingerprint).collect()
+        let options = if use_new_uuids { options.restricted_to(members.to_vec(), self.member_name) } else { options };
+        builder.finish_with_start(options)
     }
 
     /// Bootstraps the cluster on the first deploy. Normally there is no data; if an earlier attempt was interrupted,
@@ -169,7 +171,8 @@ impl Transitions<'_> {
             builder.push(Effect::SetSafeToBootstrap);
         }
         builder.push(Effect::MoveGvwstate);
-        builder.finish_with_start(StartMode::Bootstrap, inputs.position, Vec::new())
+        let options = builder.start_options(StartMode::Bootstrap, inputs.position);
+        builder.finish_with_start(options)
     }
 
     /// Starts `mariadbd` as a participant in another member's joint bootstrap.
@@ -190,15 +193,9 @@ impl Transitions<'_> {
         builder.push(Effect::MoveGvwstate);
         joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
         let group_name = intent.epoch_history.group_name().map(str::to_owned);
-        let (mode, position) = (StartMode::JointBootstrap, inputs.position);
-        builder.push(Effect::StartServer(StartOptions {
-            mode,
-            position,
-            group_name,
-            donors: Vec::new(),
-            datadir_fingerprint: None,
-        }));
-        builder.effects
+        let options = StartOptions { group_name, ..builder.start_options(StartMode::JointBootstrap, inputs.position) };
+        let participants = intent.participation.offer().map(JointBootstrap::member_names).unwrap_or_default();
+        builder.finish_with_start(options.restricted_to(participants, self.member_name))
     }
 }
 

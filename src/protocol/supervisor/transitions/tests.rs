@@ -377,6 +377,41 @@ fn joint_bootstrap_and_pc_recovery_have_distinct_start_modes() {
     assert_eq!(serde_json::to_value(StartMode::JointBootstrap).unwrap(), "joint_bootstrap");
 }
 
+// Covers: T2
+#[test]
+fn start_from_a_synthetic_view_allows_only_its_members() {
+    let (member_state, status, view) = (base_state(), down_member(0, 9).position_status, saved_view(&[0, 1]));
+    let inputs =
+        ServerStartInputs { position: Some(position_at(9)), saved_view: Some(&view), ..ServerStartInputs::default() };
+    let decide = |decision| unfenced(&member_state).on_start_decision(&decision, &inputs, &[]);
+    let pc_recovery = |members: &[u32], use_new_uuids| {
+        decide(StartDecision::PcRecovery { members: members.iter().map(|n| member(*n).name).collect(), use_new_uuids })
+    };
+    let bootstrap = |joint_bootstrap| {
+        let context = request_context(SupervisorPhase::Fenced, &status);
+        let request = BootstrapRequest { joint_bootstrap, ..bootstrap_request(Some(9), false) };
+        fenced(&member_state, false)
+            .on_start_request(&context, RequestedStartMode::Bootstrap, Some(&request), &inputs, String::new())
+            .unwrap()
+    };
+    let joint = joint_bootstrap_intent().participation.offer().cloned();
+    let participant = StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent()));
+    let rows = [
+        (pc_recovery(&[0, 1], true), "mysql/0,mysql/1", &["mysql/1", ""][..], "a stale node may reconnect"),
+        (pc_recovery(&[0], true), "mysql/0", &[], "a single-member view has no donor"),
+        (pc_recovery(&[0, 1], false), "", &[], "PC recovery with the old UUIDs"),
+        (bootstrap(joint), "mysql/0,mysql/1", &["mysql/1", ""], "jointly bootstrapped member"),
+        (decide(participant), "mysql/0,mysql/1", &["mysql/1", ""], "participant"),
+        (bootstrap(None), "", &[], "a member that bootstraps alone is primary before any state exchange"),
+        (decide(join_decision(JoinAllowed::NoData)), "", &[], "joiner"),
+    ];
+    check_all_rows(rows, |(effects, allowed_members, donors, case)| {
+        let options = start_options(&effects);
+        assert_eq!(options.allowed_members.join(","), allowed_members, "{case}");
+        assert_eq!(options.donors, donors, "{case}");
+    });
+}
+
 #[test]
 fn joiner_names_donors_when_some_are_unsuitable() {
     let donor = |n| primary_member(n, 9, &[1, 2]);

@@ -24,15 +24,16 @@ module Chaos
     CTL = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
 
     def initialize(lab, log)
+      @unfinished_deploys = 0
       @lab, @log = lab, log
       @disks = Hash.new { |h, name| h[name] = Disk.new(lab, name) }
       all.each { |i| disk(i) }
       @power = Hash.new { |h, k| h[k] = Mutex.new }
     end
 
-    # True if a deploy was started and has not finished.
-    def half_deployed? = @deploying == true
-    def mark_deployed = @deploying = false
+    # True if a deploy was started and has not finished. Deploys can overlap, and one's success does not finish another.
+    def half_deployed? = @unfinished_deploys.positive?
+    def mark_deployed = @unfinished_deploys = 0
 
     # Blocks until the fault has ended.
     def inject(item)
@@ -333,9 +334,9 @@ module Chaos
 
     # A deploy that hits another fault stays unfinished until Run#redeploy repeats it.
     def run_deploy(**changes)
-      @deploying = true
+      @unfinished_deploys += 1
       @lab.deploy(**changes)
-      @deploying = false
+      @unfinished_deploys -= 1
     end
 
     def deploy(item) = run_deploy(force: true)
@@ -345,12 +346,12 @@ module Chaos
     def replace(item) = run_deploy(ops: Chaos.ops_with_azs(@lab, Chaos.azs_replacing(@lab, [member_name(item.on.first)])))
 
     def scale(item)
-      @deploying = true
+      @unfinished_deploys += 1
       size = @lab.members.size
       nodes = item.how == 'out' ? size + 1 : size - 1
       @lab.deploy(nodes: nodes) if nodes.between?(2, 5)
       @lab.deploy(nodes: size)
-      @deploying = false
+      @unfinished_deploys -= 1
     end
 
     def errand(item)

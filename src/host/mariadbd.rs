@@ -68,7 +68,7 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
 ///
 /// MariaDB applies `wsrep_allowlist` only until the storage engines are initialized. It then consults the table
 /// `mysql.wsrep_allowlist`, which only `--wsrep-new-cluster` fills from the option (`sql/wsrep_allowlist_service.cc`,
-/// `wsrep_init_schema`). The restriction therefore ends by itself, and Galera learns of other nodes when they connect.
+/// `wsrep_init_schema`). The restriction therefore ends automatically, and other nodes can then connect.
 fn allowed_member_arguments(config: &MemberConfig, names: &[String]) -> Result<[String; 2]> {
     let (mut addresses, mut ips) = (Vec::new(), Vec::new());
     let port = config.mariadb.galera_port;
@@ -442,6 +442,7 @@ mod tests {
     fn allowed_members_limit_the_cluster_address_and_allowlist() {
         let dir = tempfile::tempdir().unwrap();
         let mut config = test_config(dir.path(), "");
+        // The resolver expands this short form to 127.0.0.1, so it stands in for a host name without a DNS query.
         config.cluster.members[0].address = "127.1".into();
         let arguments = |names: [&str; 2]| allowed_member_arguments(&config, &names.map(str::to_owned));
         assert_eq!(

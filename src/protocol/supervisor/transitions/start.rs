@@ -134,7 +134,7 @@ impl Transitions<'_> {
 
     /// Starts `mariadbd` with its saved view for PC recovery.
     /// [`check_pc_recovery`](crate::rules::pc_recovery::check_pc_recovery) decides whether the view needs new gcomm
-    /// UUIDs. It does if a stale node may reconnect, so only the view's `members` may then connect.
+    /// UUIDs. New UUIDs mean that a stale node may reconnect, so connections are then limited to the view's `members`.
     fn start_pc_recovery(&self, members: &[String], use_new_uuids: bool, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.update_state(|state| {

@@ -31,6 +31,43 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait('mysql/2 to start its SST', 60) { receiving?(2) && donor }
   end
 
+  # Holds the donor script that the block starts on one of the `candidates`. Returns the donor and a lambda that releases it.
+  def hold_donor_script(candidates, &start_transfer)
+    flag = "/tmp/release-#{SecureRandom.hex(4)}"
+    start = lambda do
+      start_transfer.call
+      wait('the donor script to start') { candidates.find { |i| scripts(i).any? } }
+    end
+    wrapped = candidates.reduce(start) do |inner, i|
+      -> { with_program_wrapper(i, 'wsrep_sst_mariabackup', "until [ -e #{flag} ]; do sleep 0.2; done", &inner) }
+    end
+    source = wrapped.call
+    [source, -> { expect(lab.exec(source, 'touch', flag)).to be_ok }]
+  end
+
+  # Galera does not choose a desynced member as a donor.
+  def with_desynced(instance)
+    rows(instance, 'SET GLOBAL wsrep_desync = ON')
+    yield
+  ensure
+    rows(instance, 'SET GLOBAL wsrep_desync = OFF')
+  end
+
+  # The donor must be held until now: a compressed SST fits in the socket buffer, so it would succeed once connected.
+  def expect_sst_abort_after_isolating_mysql2(source, release)
+    wait('the supervisor to watch the transfer') { supervisor(source)&.dig('child', 'donor_stall') }
+    before = log(source).size
+    lab.isolate(2)
+    release.call
+    # TCP alone would take minutes to notice.
+    wait('the SST scripts on the donor to exit', 120) { scripts(source).empty? }
+    transfer_log = log(source, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(4).join
+    wait("the donor to log the reason; its transfer ended with:\n#{transfer_log}", 10) do
+      log(source)[before..].match?(/sst.aborted .*the joiner is gone or hung/)
+    end
+    wait("mysql/#{source} to be Synced") { synced?(source) }
+  end
+
   it_behaves_like 'an interrupted IST'
 
   it 'restarts after the joiner is killed, and leaves no SST script running' do
@@ -99,23 +136,35 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   # Covers: T8
   it 'is aborted by the donor when the joiner disappears silently, which frees the donor' do
-    # Hold the donor until the joiner is isolated. A compressed SST fits in the socket buffer, so it would succeed once connected.
-    hold = 'until [ -e /tmp/joiner-isolated ]; do sleep 0.2; done'
-    from = with_program_wrapper(0, 'wsrep_sst_mariabackup', hold) do
-      with_program_wrapper(1, 'wsrep_sst_mariabackup', hold) do
-        start_sst_to_mysql2.tap { |source| wait('the donor script to start') { scripts(source).any? } }
-      end
-    end
-    lab.isolate(2)
-    expect(lab.exec(from, 'touch', '/tmp/joiner-isolated')).to be_ok
-    # TCP alone would take minutes to notice.
-    wait("#{from} to be Synced again", 120) { synced?(from) }
-    transfer_log = log(from, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(10).join
-    wait("the donor to log the reason; its transfer ended with:\n#{transfer_log}") { log(from).match?(/sst.aborted .*the joiner is gone or hung/) }
-    wait('the SST scripts on the donor to exit') { scripts(from).empty? }
+    from, release = hold_donor_script([0, 1]) { start_sst_to_mysql2 }
+    expect_sst_abort_after_isolating_mysql2(from, release)
     # At shutdown, Galera waits for the receiver of an IST until TCP times out.
     lab.monit(from, 'stop', 'mariadb')
-    wait("#{from} to leave", 90) { lab.mariadbd(from).nil? }
+    wait("mysql/#{from} to leave", 90) { lab.mariadbd(from).nil? }
+    lab.heal
+  end
+
+  # A view change during its own IST makes mysql/0 send JOIN twice. Galera then repeats that JOIN at the first view change of
+  # the member's next donation, which makes the donor Synced while its script still runs.
+  # Covers: T8
+  it 'is aborted by a donor that Galera has made Synced before its script ended' do
+    lab.stop(0)
+    write(1, "mysql/0 does not have this #{SecureRandom.hex(4)}")
+    source, release = hold_donor_script([1, 2]) { lab.start(0, await: false) }
+    other = ([1, 2] - [source]).first
+    # Applying these rows delays the second JOIN until the first has been delivered.
+    rows(source, 'CREATE TABLE ledger.queued (a INT PRIMARY KEY); INSERT INTO ledger.queued SELECT seq FROM ledger.seq_1_to_20000')
+    lab.stop(other, skip_drain: true)
+    release.call
+    wait('mysql/0 to join') { synced?(0) }
+    lab.start(other)
+    wait_healthy
+    rows(1, 'DROP TABLE ledger.queued')
+
+    # mysql/1 has just donated or restarted, so it has no JOIN to repeat and stays desynced.
+    _, release = with_desynced(1) { hold_donor_script([0]) { start_sst_to_mysql2 } }
+    expect_sst_abort_after_isolating_mysql2(0, release)
+    write(0, "after the aborted SST #{SecureRandom.hex(4)}")
     lab.heal
   end
 

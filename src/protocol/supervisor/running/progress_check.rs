@@ -32,9 +32,12 @@ impl Supervisor {
         if server.non_primary_wsrep().is_none() {
             self.commands.push(SupervisorCommand::LoadMaintenance);
         }
-        // A busy donor can miss an SQL probe, which must not restart its stall timer.
+        // Watch a transfer until its script exits, even if the member no longer reports Donor. A busy donor can miss an
+        // SQL probe. A view change can also make it Synced early, because Galera may repeat the JOIN message of the
+        // member's own earlier transfer (`need_to_join` in `gcs/src/gcs.cpp`). The exception is a loss of quorum: a
+        // script that ends then leaves the member stuck in Donor.
         let is_donor = server.has_local_state(WsrepLocalState::Donor)
-            || server.last_wsrep().is_none() && server.donor_watchdog.has_transfer();
+            || server.donor_watchdog.has_transfer() && server.non_primary_wsrep().is_none();
         let is_catching_up = server.is_starting() || server.has_local_state(WsrepLocalState::Joined);
         // A sample reads the error log and `/proc`, so take none from a server that no watchdog applies to.
         if is_donor || is_catching_up || server.disconnected_since.is_some() || server.isolated_for_shutdown {

@@ -153,6 +153,22 @@ fn unanswered_probe_does_not_restart_the_donor_stall_timer() {
     assert_eq!(vm.first_second_with("KillDonorScripts sst.aborted"), Some(753));
 }
 
+// Covers: T8
+#[test]
+fn donation_is_watched_while_its_script_runs_in_a_primary_component() {
+    let rows =
+        [(wsrep_in(WsrepClusterStatus::Primary, WsrepLocalState::Synced), Some(752)), (non_primary_wsrep(), None)];
+    check_all_rows(rows, |(wsrep, second)| {
+        let mut vm = TestExecutor::synced();
+        vm.probe(wsrep_in(WsrepClusterStatus::Primary, WsrepLocalState::Donor));
+        let sst_scripts = vec![ProcessId { pid: 99, start_ticks: 1 }];
+        vm.sample.donation = Some(OutgoingTransferSample { sst_scripts, ..Default::default() });
+        vm.at(1).tick();
+        vm.at(2).probe(wsrep);
+        assert_eq!(vm.first_second_with("KillDonorScripts sst.aborted"), second);
+    });
+}
+
 #[test]
 fn each_loss_of_quorum_is_logged_once() {
     let mut vm = TestExecutor::synced();

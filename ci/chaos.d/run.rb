@@ -144,12 +144,23 @@ module Chaos
     # Repeats a deploy that a fault interrupted, as an operator would.
     def redeploy(required: true)
       log('repeating the deploy')
-      @lab.deploy(nodes: @options.members, force: true)
+      finish_deploy
       @faults.mark_deployed
       await_health('all to be Synced after the deployment', @within)
     rescue Lab::Error => e
       # A cluster without a Primary Component may need the operator first. The deploy is repeated after that.
       required ? @failures << "deploy failed on a healthy cluster: #{e.message}" : log("deploy failed, will retry: #{e.message.lines.first}")
+    end
+
+    # Follows "A deleted member is reported as not reachable" in docs/src/troubleshooting/deploy-fails.md if it applies.
+    def finish_deploy
+      @lab.deploy(nodes: @options.members, force: true)
+    rescue Lab::Error => e
+      unreachable = e.message[/cannot leave: .*not reachable: (.*?)Fix that first/, 1].to_s.scan(%r{mysql/\d+})
+      raise unless @use_operator && unreachable.any? && (unreachable & @lab.members).empty? && @invariants.healthy?
+      log("repeating the deploy with --skip-drain, because it has deleted #{unreachable.join(', ')}")
+      @operator.actions << 'bosh deploy --skip-drain'
+      @lab.deploy(nodes: @options.members, force: true, skip_drain: true)
     end
 
     # Checks that `galera-ctl diagnose` also reports Healthy.
@@ -189,7 +200,7 @@ module Chaos
     end
 
     def recovery_method
-      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|start_mysql_join}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
+      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|start_mysql_join|--skip-drain}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
       return 'never' unless @seconds
       new_epochs = epoch_history.drop(@initial_epochs.size).map(&:last)
       return "bootstrap: #{new_epochs.map { |p| p || 'manual' }.uniq.join(', ')}" if new_epochs.any?

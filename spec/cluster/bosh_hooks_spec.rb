@@ -76,7 +76,10 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'fail the health check at once, and close client connections only after the grace period' do
       expect(lab.sql(1, "CREATE USER IF NOT EXISTS client IDENTIFIED BY 'x'")).to be_ok
       client = "mariadb --no-defaults -h #{lab.address(1)} -u client -px --batch -N -e"
-      expect_disconnects = ->(n) { expect(log(1).scan(/leave.clients_disconnected .*connections=1 after_seconds=20/).size).to eq(n) }
+      expect_disconnects = lambda do |expected|
+        events = log(1).lines.grep(/ (leave|mariadbd.stopping)/)
+        expect(events.grep(/leave.clients_disconnected/).map { |line| line[/connections=.*/] }).to eq(expected), events.last(3).join
+      end
       stop_during_query = lambda do |seconds, &block|
         busy = Thread.new { lab.exec(0, 'sh', '-c', "exec #{client} 'SELECT SLEEP(#{seconds})'") }
         wait('the client to connect') { value(1, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER='client'") == '1' }
@@ -87,12 +90,16 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
         busy.value
       end
       expect(stop_during_query.call(5).out).to eq("0\n"), 'the query must be allowed to finish'
-      expect_disconnects.call(0)
+      expect_disconnects.call([])
+      # A connection that has not logged in is not a client. Each of the agent's probes is briefly in that state.
+      rows(1, 'SET GLOBAL connect_timeout = 600')
+      pending_login = UNIXSocket.new(lab.vm(1).path(Lab::SOCKET))
       interrupted = stop_during_query.call(90) do
         wait('the health check to report leaving') { http(1, '/', auth: false).then { |status, body| status == 503 && body.start_with?('leaving') } }
       end
+      pending_login.close
       expect(interrupted).not_to be_ok
-      expect_disconnects.call(1)
+      expect_disconnects.call(['connections=1 after_seconds=20'])
       lab.drain(1)
       at = ->(event) { Time.parse(log(1).lines.grep(/ #{event} /).last[/\S+/]) }
       expect(at['mariadbd.stopping'] - at['leave']).to be < 19

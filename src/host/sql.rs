@@ -193,10 +193,11 @@ impl SqlProberWithFallbackConnection {
         self.run_query(socket, user, |connection| connection.query_drop(statement))
     }
 
-    /// Counts client connections, excluding those of the administrator `user` and the server's own threads.
+    /// Counts client connections, excluding those of the administrator `user` and the server's own threads. Connections
+    /// that have not logged in are excluded too, because each of our own probes is briefly in that state.
     pub fn count_client_connections(&self, socket: &Path, user: &str) -> mysql::Result<u64> {
         let statement = "SELECT COUNT(*) FROM information_schema.PROCESSLIST \
-            WHERE USER NOT IN (?, 'system user', 'event_scheduler')";
+            WHERE USER NOT IN (?, 'system user', 'event_scheduler', 'unauthenticated user')";
         self.run_query(socket, user, |connection| connection.exec_first(statement, (user,)))
             .map(Option::unwrap_or_default)
     }

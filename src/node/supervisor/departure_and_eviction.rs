@@ -18,22 +18,29 @@ use super::server_handle::ServerHandle;
 
 const CLIENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Waits for at most `timeouts.drain_grace` until all clients have disconnected. Does not wait for a server that cannot
-/// be queried.
+/// Waits for at most `timeouts.drain_grace` until all clients have disconnected.
 pub(super) fn wait_for_clients(server: &ServerHandle) -> ServerEvent {
     let (mariadb, grace) = (&server.config.mariadb, server.config.timeouts.drain_grace);
-    let deadline = Instant::now() + grace;
-    while let Ok(remaining @ 1..) = server.sql.count_client_connections(&mariadb.socket, &mariadb.admin_user) {
-        if Instant::now() >= deadline {
-            log::warn(
-                "leave.clients_disconnected",
-                &[("connections", &remaining), ("after_seconds", &grace.as_secs())],
-            );
-            break;
-        }
-        std::thread::sleep(CLIENT_POLL_INTERVAL);
+    let count = || server.sql.count_client_connections(&mariadb.socket, &mariadb.admin_user).ok();
+    let remaining = poll_remaining_clients(grace, count);
+    if remaining > 0 {
+        log::warn("leave.clients_disconnected", &[("connections", &remaining), ("after_seconds", &grace.as_secs())]);
     }
     ServerEvent::ClientsDrained
+}
+
+/// Polls `count` until it is zero or `grace` has elapsed, and returns the last known count.
+///
+/// A busy server can miss a query's timeout, so a failed poll (`None`) keeps the previous count. If the first poll
+/// fails, there is no known client to wait for.
+fn poll_remaining_clients(grace: Duration, mut count: impl FnMut() -> Option<u64>) -> u64 {
+    let deadline = Instant::now() + grace;
+    let mut remaining = count().unwrap_or(0);
+    while remaining > 0 && Instant::now() < deadline {
+        std::thread::sleep(CLIENT_POLL_INTERVAL);
+        remaining = count().unwrap_or(remaining);
+    }
+    remaining
 }
 
 /// Notifies the peers that this member shut down gracefully.
@@ -69,4 +76,24 @@ pub(super) fn start_eviction(server: &ServerHandle) -> Option<JoinHandle<()>> {
         Err(e) => log_skipped(e),
     };
     std::thread::Builder::new().name("eviction".into()).spawn(evict).map_err(|e| log_skipped(e.into())).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_poll_does_not_end_the_grace_period() {
+        let mut counts = [Some(2), None, Some(1), Some(0)].into_iter();
+        assert_eq!(poll_remaining_clients(Duration::from_secs(60), || counts.next().flatten()), 0);
+        assert_eq!(counts.len(), 0, "must poll until the clients have disconnected");
+    }
+
+    #[test]
+    fn unresponsive_server_is_awaited_only_if_it_had_clients() {
+        for (first_count, expected) in [(Some(3), 3), (None, 0)] {
+            let mut counts = first_count.into_iter();
+            assert_eq!(poll_remaining_clients(CLIENT_POLL_INTERVAL, || counts.next()), expected);
+        }
+    }
 }

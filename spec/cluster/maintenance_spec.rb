@@ -222,6 +222,8 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   describe 'enabling and ending' do
+    def cluster_record = wait('the agent of mysql/0') { observation(0).dig('maintenance', 'records') }.find { |it| it['scope'] == 'cluster' }
+
     # Covers: H4, H5
     it 'refuses to start during an operation, and keeps reporting that operation when forced' do
       fence = { operation_id: '00000000-0000-4000-8000-00000000000a', owner: 'a slow errand', reason: 'test', lease_secs: 300 }
@@ -264,6 +266,17 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect(on_all.call(*%w[on --owner alice --reason r])).to all(have_attributes(status: 0, out: include('is on, by alice: r')))
       expect(on_all.call('off')).to all(be_ok)
       expect(lab.instances.map { |i| maintenance_states(i)['cluster'] }).to all(eq('off'))
+      # Each command reads its own clock, and the record with the earlier time can arrive last.
+      earlier = cluster_record.then { |it| it.merge('ended_at' => it['ended_at'] - 1) }
+      expect(http(0, '/v1/maintenance', method: 'POST', body: { records: [earlier] }).first).to eq(200)
+    end
+
+    it 'stays off if an agent updates the record at the same time' do
+      switch_on
+      # An agent writes such a record when it drops an unfinished operation.
+      concurrent = cluster_record.then { |it| it.merge('revision' => it['revision'] + 1) }
+      switch_off
+      expect(http(0, '/v1/maintenance', method: 'POST', body: { records: [concurrent] }).first).to eq(409)
     end
 
     it 'rejects invalid input with a clear error and changes nothing' do

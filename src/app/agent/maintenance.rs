@@ -103,7 +103,10 @@ impl MaintenanceManager {
             self.store.quarantine_corrupt_maintenance_file().map_err(MaintenanceUpdateError::WriteFailed)?;
             local = self.load_local_state();
         }
-        let newer = body.records.iter().find_map(|n| local.records.for_scope(&n.scope).filter(|known| *known > n));
+        let newer = body
+            .records
+            .iter()
+            .find_map(|n| local.records.for_scope(&n.scope).filter(|known| known.conflicts_with_older(n)));
         if let Some(known) = newer {
             return Err(MaintenanceUpdateError::Refused(format!(
                 "a newer maintenance record exists (revision {}): {known}",

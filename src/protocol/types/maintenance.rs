@@ -10,6 +10,9 @@ use crate::shell_commands::MAINTENANCE_COMMAND;
 
 /// The furthest in the future that the end of a maintenance period may be set.
 pub const MAX_MAINTENANCE_SECS: u64 = 31 * 24 * 3600;
+/// Maximum difference in seconds at which two maintenance end times count as equal. `bosh ssh` can run the command on
+/// all instances at about the same time, and each computes its own end time.
+pub const END_TIME_TOLERANCE_SECS: u64 = 60;
 /// Upper limit for revisions, unreachable in normal use. Without it, a record with the largest revision could never be
 /// replaced.
 const MAX_REVISION: u64 = 1 << 40;
@@ -97,7 +100,7 @@ impl fmt::Display for UnfinishedOperation {
 /// merge.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MaintenanceRecord {
-    /// Incremented with every change to this scope's setting.
+    /// Increases with every change to this scope's setting.
     pub revision: u64,
     #[serde(flatten)]
     pub setting: MaintenanceModeState,
@@ -123,6 +126,20 @@ impl MaintenanceRecord {
     /// Returns whether maintenance mode is on and its planned end has passed. `now` is Unix time in seconds.
     pub fn is_expired(&self, now: u64) -> bool {
         matches!(self.setting, MaintenanceModeState::On { until, .. } if until <= now)
+    }
+
+    /// Returns whether this record replaces `other` and makes a different change. Records from a command that ran on
+    /// several instances at once differ only in their times, and so do not conflict.
+    pub fn conflicts_with_older(&self, other: &MaintenanceRecord) -> bool {
+        use MaintenanceModeState::{Off, On};
+        let is_same_setting = match (&self.setting, &other.setting) {
+            (On { reason, until, .. }, On { reason: other_reason, until: other_until, .. }) => {
+                reason == other_reason && until.abs_diff(*other_until) <= END_TIME_TOLERANCE_SECS
+            }
+            (Off { .. }, Off { .. }) => true,
+            _ => false,
+        };
+        self > other && !(is_same_setting && self.revision == other.revision && self.owner() == other.owner())
     }
 
     /// Validates a record received over the API, and returns the first problem found. `now` is Unix time in seconds.
@@ -212,8 +229,10 @@ impl MaintenanceRecords {
         self.0.iter().find(|record| record.scope == *scope)
     }
 
+    /// Returns the revision for an operator's change. An agent's own updates add one, so adding two lets the operator
+    /// win over an agent that updates the same record concurrently.
     pub fn next_revision(&self, scope: &MaintenanceScope) -> u64 {
-        self.for_scope(scope).map_or(1, |record| record.revision.saturating_add(1))
+        self.for_scope(scope).map_or(1, |record| record.revision.saturating_add(2))
     }
 
     /// Adds `record`, unless a newer record for its scope is already present.
@@ -317,6 +336,33 @@ mod tests {
                 "{case}"
             );
             assert_eq!(both.for_scope(&MaintenanceScope::Member("mysql/1".into())), None);
+        });
+    }
+
+    #[test]
+    fn older_record_conflicts_unless_only_its_times_differ() {
+        let record = |revision, setting| MaintenanceRecord {
+            revision,
+            setting,
+            scope: MaintenanceScope::Cluster,
+            unfinished: Vec::new(),
+        };
+        let on = |owner: &str, reason: &str, until| {
+            record(2, MaintenanceModeState::On { owner: owner.into(), reason: reason.into(), since: 0, until })
+        };
+        let off = |revision, ended_at| record(revision, MaintenanceModeState::Off { ended_by: "a".into(), ended_at });
+        let rows = [
+            (off(2, 11), off(2, 10), false, "the same command on two instances"),
+            (on("a", "r", 160), on("a", "r", 100), false, "end times within the tolerance"),
+            (on("a", "r", 161), on("a", "r", 100), true, "a different end time"),
+            (on("b", "r", 100), on("a", "r", 100), true, "a different owner"),
+            (on("a", "s", 100), on("a", "r", 100), true, "a different reason"),
+            (on("a", "r", 100), off(2, 10), true, "on wins a tie"),
+            (off(3, 10), off(2, 10), true, "an older revision"),
+            (off(2, 10), off(3, 10), false, "a newer revision"),
+        ];
+        check_all_rows(rows, |(known, received, expected, case)| {
+            assert_eq!(known.conflicts_with_older(&received), expected, "{case}");
         });
     }
 

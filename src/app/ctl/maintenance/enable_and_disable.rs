@@ -20,7 +20,8 @@ use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{Member, join_names};
 use protocol::types::fence::MAX_FENCE_SECS;
 use protocol::types::maintenance::{
-    MaintenanceModeState, MaintenanceRecord, MaintenanceRecords, MaintenanceScope, UnfinishedOperation,
+    END_TIME_TOLERANCE_SECS, MaintenanceModeState, MaintenanceRecord, MaintenanceRecords, MaintenanceScope,
+    UnfinishedOperation,
 };
 use protocol::types::observation::PeerStatus;
 use tooling::cli::find_member;
@@ -32,9 +33,6 @@ use super::{print_refusal, print_usage_error};
 /// Time for which sending records to an unreachable member is retried.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum difference in seconds at which two maintenance end times count as equal. `bosh ssh` can run the command on
-/// all instances at about the same time, and each computes its own end time.
-const END_TIME_TOLERANCE_SECS: u64 = 60;
 
 /// An operator's request to turn maintenance mode on.
 pub(super) struct EnableMaintenanceRequest {

@@ -34,6 +34,10 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     connection&.close
   end
 
+  # A stopped galera-proxy keeps the writer, as it does while no member passes the catch-up check.
+  def signal_proxies(signal) = %w[proxy/0 proxy/1].each { |proxy| lab.exec(proxy, 'pkill', "-#{signal}", '-x', 'galera-proxy') }
+  def drain_log(from = 0) = log(writer, 'mariadb/drain.log')[from..]
+
   # Commits the note while a read lock keeps the other members from applying it. They still pass their health checks.
   def commit_on_writer_only
     others.each { |member| locks[member].query('FLUSH TABLES WITH READ LOCK') }
@@ -56,24 +60,42 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
   end
 
   it 'waits again if the other members fall behind before the proxies have switched' do
-    # A stopped galera-proxy keeps the writer, as it does while no member passes the catch-up check.
-    signal_proxies = ->(signal) { %w[proxy/0 proxy/1].each { |proxy| lab.exec(proxy, 'pkill', "-#{signal}", '-x', 'galera-proxy') } }
-    drain_log = ->(from = 0) { log(writer, 'mariadb/drain.log')[from..] }
-    seen = drain_log.call.size
-    signal_proxies.call('STOP')
+    seen = drain_log.size
+    signal_proxies('STOP')
     stop = Thread.new { lab.agent(writer).drain }
-    wait('the switchover to begin') { drain_log.call(seen).include?('Draining clients') }
+    wait('the switchover to begin') { drain_log(seen).include?('Draining clients') }
     commit_on_writer_only
-    wait('drain to wait again, or to end', 60) { !stop.alive? || drain_log.call(seen).match?(/Could not drain clients.*Waiting for \S+ to catch up/m) }
+    wait('drain to wait again, or to end', 60) { !stop.alive? || drain_log(seen).match?(/Could not drain clients.*Waiting for \S+ to catch up/m) }
     expect(lab.mariadbd(writer)).not_to be_nil
-    signal_proxies.call('CONT')
+    signal_proxies('CONT')
     locks.each_value(&:close)
     stop.join
     expect(wait('a new writer') { read_note }).to match([satisfy { |member| others.include?(member) }, '1'])
     lab.start(writer)
     wait_healthy
   ensure
-    signal_proxies.call('CONT')
+    signal_proxies('CONT')
+  end
+
+  it 'waits for a successor although the writer stalls when the drain begins' do
+    seen = drain_log.size
+    commit_on_writer_only
+    signal_proxies('STOP')
+    lab.kill(writer, 'STOP')
+    stop = Thread.new { lab.agent(writer).drain }
+    wait('the drain to begin') { drain_log(seen).include?('started:') }
+    # Long enough for the probes of both the leave check and the first poll to time out.
+    sleep 6
+    lab.kill(writer, 'CONT')
+    wait('drain to report its wait, or to end') { !stop.alive? || drain_log(seen).include?('to catch up') }
+    expect(drain_log(seen)).to match(/Waiting for \S+ to catch up with #{writer}/)
+    signal_proxies('CONT')
+    locks.each_value(&:close)
+    stop.join
+    lab.start(writer)
+    wait_healthy
+  ensure
+    signal_proxies('CONT')
   end
 
   it 'releases the connection of an idle client whose session was killed' do

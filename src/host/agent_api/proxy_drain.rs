@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use protocol::rules::switchover::{ProxyStatus, all_proxies_drained, most_advanced_successor};
 use protocol::types::cluster_topology::Member;
+use protocol::types::observation::SqlProbe;
 
 use super::client::{AgentClient, block_on};
 use super::routes::{self, CloseIdleSessionsBody, DrainClientsBody};
@@ -26,6 +27,9 @@ const SHORT_SESSION_GRACE: Duration = Duration::from_secs(1);
 /// Delay before the first progress message while the next writer catches up. Any member of a busy cluster lags briefly.
 const LAG_REPORT_DELAY: Duration = Duration::from_secs(1);
 const LAG_REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// Number of attempts to read the writer's seqno. A poll of a busy writer can time out, which must not skip the wait for
+/// its successor.
+const MAX_WRITER_POLLS: usize = 3;
 
 /// If `member` is the writer, waits until `successor` (by default, any healthy member) passes the proxies' catch-up
 /// check. Fails if it gets no closer to the writer's current seqno for `timeouts.join_stall`.
@@ -36,7 +40,9 @@ pub fn wait_for_successor(
     report: impl Fn(String),
 ) -> Result<()> {
     let client = AgentClient::from_config(config);
-    let polled = client.poll_members(&[member]).pop();
+    let polled = (0..MAX_WRITER_POLLS)
+        .filter_map(|_| client.poll_members(&[member]).pop())
+        .find(|peer| peer.observation().is_some_and(|o| o.sql != SqlProbe::TimedOut));
     let observation = polled.as_ref().and_then(|peer| peer.observation());
     let writer = observation.filter(|o| o.proxies.iter().any(|proxy| proxy.writer_index == Some(member.index)));
     let Some(seqno) = writer.and_then(|o| o.wsrep.as_ref().filter(|w| w.is_primary())?.last_committed) else {

@@ -35,9 +35,11 @@ pub(crate) fn run_or_follow_task(
     let (client, mut idle_since, mut has_started) = (AgentClient::from_config(&context.member), Instant::now(), false);
     let finished_before = backup_status_of(peers, assigned).and_then(|status| status.last_finished_task);
     loop {
+        // Measured first, so that only a poll that started after the timeout can end the wait.
+        let idle_for = idle_since.elapsed();
         let peers = client.poll_members(&[member]);
         let status = backup_status_of(&peers, assigned);
-        match assigned_task_progress(task, status, finished_before, has_started, idle_since.elapsed()) {
+        match assigned_task_progress(task, status, finished_before, has_started, idle_for) {
             AssignedTaskProgress::Running => (idle_since, has_started) = (Instant::now(), true),
             AssignedTaskProgress::Unknown => {}
             AssignedTaskProgress::Succeeded => {

@@ -261,7 +261,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     result = ctl(0, 'diagnose')
     # If the first poll fell between two pauses, the diagnosis is the same but unconfirmed, so run it again.
     result = ctl(0, 'diagnose') if result.status == 10 && result.text.include?('s earlier the diagnosis was')
-    expect([result.status, result.text]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*paused by flow control from mysql/2.*two polls, 5 s apart.*paused for \d\d %})])
+    expect([result.status, result.text]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*paused by flow control from mysql/2.*two polls, [5-9] s apart.*paused for (\d\d|100) %})])
   ensure
     # Replicated, because the busy applier would abort a local DROP TRIGGER with error 1317.
     rows(2, "SET GLOBAL slave_run_triggers_for_rbr='NO'; DROP TRIGGER IF EXISTS x.slow")

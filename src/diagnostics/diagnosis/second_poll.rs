@@ -73,7 +73,8 @@ fn replication_progress(before: &[PeerStatus], now: &[PeerStatus], interval_secs
         let (old, new) = (before.wsrep.as_ref()?, now.wsrep.as_ref().filter(|w| w.is_primary())?);
         let transactions = new.last_committed?.checked_sub(old.last_committed?)?;
         let paused = new.flow_control_paused_ns?.checked_sub(old.flow_control_paused_ns?)?;
-        let paused_percent = paused / (interval_secs.max(1) * 10_000_000);
+        // The interval is rounded down to whole seconds, so the quotient can exceed 100.
+        let paused_percent = (paused / (interval_secs.max(1) * 10_000_000)).min(100);
         Some(ClusterEvidence::ReplicationProgress { member: name.clone(), transactions, interval_secs, paused_percent })
     });
     evidence.collect()

@@ -31,7 +31,7 @@ pub(super) fn wait_for_clients(server: &ServerHandle) -> ServerEvent {
 
 /// Polls `count` until it is zero or `grace` has elapsed, and returns the last known count.
 ///
-/// A busy server can miss a query's timeout, so a failed poll (`None`) keeps the previous count. If the first poll
+/// A query on a busy server can time out, so a failed poll (`None`) keeps the previous count. If the first poll
 /// fails, there is no known client to wait for.
 fn poll_remaining_clients(grace: Duration, mut count: impl FnMut() -> Option<u64>) -> u64 {
     let deadline = Instant::now() + grace;

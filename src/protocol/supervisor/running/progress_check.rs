@@ -34,8 +34,8 @@ impl Supervisor {
         }
         // Watch a transfer until its script exits, even if the member no longer reports Donor. A busy donor can miss an
         // SQL probe. A view change can also make it Synced early, because Galera may repeat the JOIN message of the
-        // member's own earlier transfer (`need_to_join` in `gcs/src/gcs.cpp`). The exception is a loss of quorum: a
-        // script that ends then leaves the member stuck in Donor.
+        // member's own earlier transfer (`need_to_join` in `gcs/src/gcs.cpp`). Stop watching without quorum, because
+        // killing the script would leave the member stuck in Donor.
         let is_donor = server.has_local_state(WsrepLocalState::Donor)
             || server.donor_watchdog.has_transfer() && server.non_primary_wsrep().is_none();
         let is_catching_up = server.is_starting() || server.has_local_state(WsrepLocalState::Joined);

@@ -64,7 +64,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     wait_voting
     before = garbd
     lab.exec(arbitrator, 'pkill', '-KILL', '-x', 'garbd')
-    wait('a new garbd process') { garbd && garbd != before }
+    wait('a new garbd process') { ![nil, before].include?(garbd) }
     wait_voting
     wait_healthy
     before = garbd

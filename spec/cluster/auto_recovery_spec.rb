@@ -8,6 +8,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
 
   # A power loss before the SST is flushed leaves that member without a position.
   before { wait_sst_flushed }
+  # The previous example's coordinator releases its fences only after all members are Synced.
+  before { wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('fence') } } }
   after { |example| reset_cluster unless example.exception }
 
   it 'recovers while a Cloud Foundry client waits in /start_mysql_join without a primary component' do

@@ -101,6 +101,7 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
       take_and_verify(1)
       expect(warning_codes.grep(/Backup/)).to eq(['BackupsOnLocalDisk'])
       with_job_stopped(1, 'galera-agent') do
+        wait('the agent to stop') { !lab.exec(1, 'pgrep', '-x', 'galera-agent').ok? }
         expect(warning_codes.grep(/Backup/)).to eq(['BackupsOnLocalDisk'])
         expect(overview['backups']).to include('mysql/1')
       end

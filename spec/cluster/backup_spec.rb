@@ -57,12 +57,12 @@ RSpec.describe 'backups to a directory', type: :cluster do
     before = stored_backups(1)
     expect(expect_success(lab.run_errand('backup', instance: 1).values.first).text).to include('Taken: ')
     name = File.basename((stored_backups(1) - before).fetch(0))
-    wait('mysql/1 to report the backup') { backup_status(1)['backups'].any? { |it| it['name'] == name } }
+    wait('mysql/1 to report the backup') { backup_status(1)['backups']&.any? { |it| it['name'] == name } }
     %w[list restore].each { |command| expect(error_text(backup(2, command))).to include("mysql/1 has backup #{name}", 'bosh ssh mysql/1') }
     expect(lab.run_errand('verify').values.map { |it| expect_success(it).text }).to match([/mysql.1 has finished/, /Verified: #{name}/, /mysql.1 has finished/])
   ensure
     (stored_backups(1) - before).each { |folder| FileUtils.rm_r(folder) }
-    wait('mysql/1 to report no backup') { backup_status(1)['backups'].empty? }
+    wait('mysql/1 to report no backup') { backup_status(1)['backups']&.empty? }
   end
 
   it 'takes and verifies a backup despite invalid UTF-8 in names and statements, without crashing the agent' do

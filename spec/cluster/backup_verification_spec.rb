@@ -158,7 +158,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     expect(expect_success(backup(0, 'verify')).text).to include('Verified: ', 'already broken in the cluster', 'shop.discarded', 'shop.merged')
     expect(newest_verification).to include('passed' => true, 'broken_tables' => %w[shop.discarded shop.merged])
     expect(backup(0, 'list').text).to include('except for shop.discarded')
-    wait('the status to name the tables', 15) { backup_status(0)['backups'].last['broken_tables'] == %w[shop.discarded shop.merged] }
+    wait('the status to name the tables', 15) { backup_status(0).dig('backups', -1, 'broken_tables') == %w[shop.discarded shop.merged] }
 
     result = with_program_wrapper(0, 'mariadbd', 'rm -f shop/good.ibd') { backup(0, 'verify') }
     expect(status_and_error(result)).to match([1, /has corrupt tables: shop.good/])

@@ -53,10 +53,14 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
 
     it 'drains a running proxy and arbitrator' do
       { 'arbitrator/0' => 'arbitrator', 'mysql/1' => 'proxy' }.each do |instance, job|
+        # BOSH unmonitors a job before the drain. Otherwise the check could find monit's restart attempt.
+        lab.monit(instance, 'unmonitor', job)
+        wait("monit to unmonitor the #{job}") { lab.agent(instance).process_states[job] == 'not monitored' }
         with_files_broken(instance, "#{job}/config/*.yml", 'rm') do
           expect(lab.exec(instance, "/var/vcap/jobs/#{job}/bin/drain", 'job_changed', 'hash_changed').out).to eq("0\n")
           expect(running_programs(instance)).not_to match(/proxy|arbitr|garbd/)
         end
+        lab.monit(instance, 'start', job)
         wait("monit to restart the #{job}") { running_programs(instance).match?(/haproxy|garbd/) }
       end
     end

@@ -29,6 +29,7 @@ RSpec.describe 'the eviction of a crashed server', type: :cluster do
     write(0, 'without mysql/2')
     wait('both agents to clear their list') { [0, 1].all? { |i| log(i, 'galera-agent/galera-agent.log').include?('eviction.cleared') } }
     expect_nothing_lost([0, 1])
+    wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     crash(0, 1)
     expect(start_modes_during([0, 1]) { start_all([0, 1]).then { wait_healthy_among([0, 1]) } }).to eq(%w[PcRecovery PcRecovery])
   end

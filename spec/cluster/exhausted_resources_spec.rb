@@ -111,7 +111,8 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     earlier_lines = lab.members.flat_map { |i| log(i).lines }
     with_leaking_clients do
       operators = Array.new(3) { Thread.new { lab.exec(0, *runbook_client, '-Ne', query) } }
-      expect(operators.map { |operator| operator.value.out.split }).to all(match(['3306', 'Threads_connected', /\A2[01]\z/]))
+      # MariaDB also counts a connection while it refuses that connection.
+      expect(operators.map { |operator| operator.value.out.split }).to all(match(['3306', 'Threads_connected', /\A2[0-2]\z/]))
       expect(status_text).to include('TooManyConnections')
       take_backup(2)
       lab.exec(1, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}")

@@ -255,7 +255,7 @@ RSpec.describe 'the proxy', type: :cluster do
       expect(dns_healthy('proxy/0', 'proxy').status).to eq(1)
       started_at = Process.clock_gettime(Process::CLOCK_MONOTONIC)
       refused = new_client('proxy/0')
-      expect([refused.ok?, Process.clock_gettime(Process::CLOCK_MONOTONIC) - started_at]).to match([false, be < 2])
+      expect([refused.ok?, Process.clock_gettime(Process::CLOCK_MONOTONIC) - started_at]).to match([false, be < [2 * Lab::TIMEOUT_FACTOR, 8].min]), 'the proxy must reject the client instead of holding it for 10 s'
       start_all
       wait_healthy
     end

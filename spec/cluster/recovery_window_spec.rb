@@ -30,7 +30,7 @@ RSpec.describe 'the recovery window', type: :cluster do
 
   # Waits until the job has replaced the backup and verified the replacement, and expects it to take no further backup.
   def expect_one_verified_replacement_of(name)
-    wait('a new backup', 40) { newest_summary['name'] > name }
+    wait('a new backup', 40) { newest_summary.fetch('name', '') > name }
     wait('the new backup to be verified', 60) { newest_summary['verified'] }
     wait_idle
     wait('the warnings to clear') { warning_codes.grep(/Backup|Binlog|RecoveryWindow/).empty? }
@@ -95,7 +95,8 @@ RSpec.describe 'the recovery window', type: :cluster do
     damaged = archive
     archive
     content = File.binread(damaged)
-    expect_success(lab.exec(0, '/var/vcap/jobs/backup/bin/stop'))
+    lab.monit(0, 'stop', 'backup')
+    wait('the backup job to stop') { !lab.exec(0, 'pgrep', '-x', 'galera-backup').ok? }
     File.binwrite(damaged, content[0, content.size / 2])
     expect(backup(0, 'verify').status).to eq(1)
     expect(listed(name)['verification']).to include('passed' => false)
@@ -113,6 +114,6 @@ RSpec.describe 'the recovery window', type: :cluster do
   ensure
     File.chmod(0o640, damaged) if damaged
     File.binwrite(damaged, content) if content
-    lab.exec(0, '/var/vcap/jobs/backup/bin/start')
+    lab.monit(0, 'start', 'backup')
   end
 end

@@ -13,16 +13,20 @@ RSpec.describe 'scheduled events', type: :cluster do
 
   # Waits for four more runs, and expects that no occurrence has ever run twice.
   def expect_single_runs
-    runs = -> { rows(1, 'SELECT slot FROM shop.runs').flatten }
+    runs = -> { rows(1, 'SELECT slot, node FROM shop.runs') }
     before = runs.call.size
     wait('the event to run', 20) { runs.call.size >= before + 4 }
-    expect(runs.call.tally.select { |_, count| count > 1 }).to eq({})
+    nodes_by_slot = runs.call.group_by { |slot, _| Integer(slot) }.transform_values { |slot_runs| slot_runs.map(&:last) }
+    # A delayed run leaves its own slot empty, and shares a slot with the same member's next run.
+    is_delayed = ->(slot, nodes) { nodes == [nodes.first] * 2 && !nodes_by_slot.key?(slot - 1) }
+    expect(nodes_by_slot.reject { |slot, nodes| nodes.one? || is_delayed.call(slot, nodes) }).to eq({})
   end
 
   before(:context) do
     rows(0, <<~SQL)
-      CREATE DATABASE shop; CREATE TABLE shop.runs (id SERIAL PRIMARY KEY, slot BIGINT); CREATE USER app; GRANT ALL ON shop.* TO app;
-      CREATE DEFINER = app EVENT shop.tick ON SCHEDULE EVERY 2 SECOND STARTS '2020-01-01' DO INSERT INTO shop.runs (slot) VALUES (UNIX_TIMESTAMP() DIV 2);
+      CREATE DATABASE shop; CREATE TABLE shop.runs (id SERIAL PRIMARY KEY, slot BIGINT, node TEXT); CREATE USER app; GRANT ALL ON shop.* TO app;
+      CREATE DEFINER = app EVENT shop.tick ON SCHEDULE EVERY 2 SECOND STARTS '2020-01-01'
+        DO INSERT INTO shop.runs (slot, node) VALUES (UNIX_TIMESTAMP() DIV 2, @@wsrep_node_name);
       CREATE EVENT shop.paused ON SCHEDULE EVERY 1 DAY DO DO 1
     SQL
     rows(1, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM shop.runs; ALTER EVENT shop.paused DISABLE')

@@ -7,7 +7,7 @@ RSpec.describe 'a single-member cluster', type: :cluster do
 
   it 'serves, reports healthy, and gives the errand nothing to do' do
     write(0, 'alone')
-    expect(http(0, '/', auth: false)).to eq([200, 'synced'])
+    wait('the health check to pass') { http(0, '/', auth: false) == [200, 'synced'] }
     expect(errand.values.map(&:status)).to eq([0])
     expect(ctl(0, 'status').out).to include('HEALTHY. 1 of 1 members synced')
   end

@@ -118,7 +118,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait_healthy(limit: 240)
     expect(lab.exec(source, 'cat', backup_log).out).to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect(rows(2, ConcurrentDdl::QUERY).flatten).to eq(ConcurrentDdl::EXPECTED)
-    expect(observation(2)['missing_tables']).to eq([])
+    expect(wait('the agent of mysql/2') { observation(2)['missing_tables'] }).to eq([])
     rows(0, ConcurrentDdl::CLEANUP)
   end
 

@@ -144,7 +144,7 @@ RSpec.describe 'planned switchover', type: :cluster do
 
   def add_index(member, *options) = run_ctl(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
   def members_with_index = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
-  def server_processes = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'start_ticks') }
+  def server_processes = lab.members.map { |m| wait("the agent of #{m}") { observation(m)['process'] }.values_at('pid', 'start_ticks') }
 
   it 'refuses a schema change while a session is still active' do
     member = (lab.members - [current_writer]).first

@@ -36,7 +36,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   end
 
   it "does not fill the error log with the agents' probes of the Galera port" do
-    expect(ctl(1, 'diagnose').text).to include('reaches every other on the agent and Galera ports')
+    wait('the agents to reach all ports') { ctl(1, 'diagnose').text.include?('reaches every other on the agent and Galera ports') }
     expect(log(0, 'mariadb/mariadb.err.log').scan('Failed to establish connection: unexpected eof').size).to be < 5
   end
 

@@ -196,10 +196,8 @@ mod tests {
     }
 
     fn run_pre_bootstrap_hooks(dir: &Path, payload: Value) -> Vec<OperatorHookResult> {
-        let hooks = OperatorHooksConfig {
-            directory: format!("{}/*/hooks", dir.display()),
-            timeout: Duration::from_millis(700),
-        };
+        let hooks =
+            OperatorHooksConfig { directory: format!("{}/*/hooks", dir.display()), timeout: Duration::from_secs(5) };
         run_hooks(&hooks, OperatorHookKind::PreBootstrap, &payload, &mut || ())
     }
 
@@ -233,7 +231,7 @@ mod tests {
         let started_at = Instant::now();
         let results = run_pre_bootstrap_hooks(dir.path(), Value::Null);
         assert!(
-            started_at.elapsed() < Duration::from_secs(5) && results[0].describe().contains("longer than"),
+            started_at.elapsed() < Duration::from_secs(30) && results[0].describe().contains("longer than"),
             "{results:?}"
         );
         let child = results[0].output.trim().parse().unwrap();

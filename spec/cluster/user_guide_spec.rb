@@ -48,6 +48,8 @@ RSpec.describe 'the user guide', type: :cluster do
     rows(0, 'DELETE FROM shop.orders')
     last = gtid
     wait("#{last} to be archived") { sleep(1) && backup(2, 'transactions').out.include?(" #{last} ") }
+    # The job verifies its first backup about a minute after taking it, and a restore is refused meanwhile.
+    wait('the backup to be verified') { JSON.parse(backup(2, 'list', '--json').out).dig('backups', -1, 'verification', 'passed') }
     wait('the backup job to be idle') { !File.exist?(lab.vm(2).path('/var/vcap/sys/run/backup/run.pid')) }
 
     placeholders = { 'yesterday 14:00' => ->(_) { "@#{target}" }, 'BACKUP' => ->(outputs) { outputs.last[/backup restore (\d{8}T\S+)/, 1] } }

@@ -198,8 +198,7 @@ RSpec.describe 'the agent API', type: :cluster do
   it 'answers promptly while mariadbd hangs, and reports it as hung instead of down' do
     lab.kill(1, 'STOP')
     wait('the health check to report hung') { http(1, '/', limit: 3) == [503, 'hung: mariadbd is running, but a new connection timed out'] }
-    # The agent answers 503 if the observation takes 2.5 s, and the SQL probe alone takes 2 s.
-    status, body = wait('an observation', 10) { http(1, '/v1/observation', limit: 4).then { |it| it unless it.first == 503 } }
+    status, body = http(1, '/v1/observation', limit: 4)
     expect(status).to eq(200)
     expect(JSON.parse(body)['sql']).to eq('type' => 'timed_out')
     expect(lab.mariadbd(1)).not_to be_nil

@@ -4,7 +4,7 @@ require 'yaml'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'the agent API', type: :cluster do
-  ClusterSpec.with_lab(self, 'agent', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
+  ClusterSpec.with_lab(self, 'agent', ops: ClusterSpec::SMALL)
 
   api = YAML.safe_load(File.read(File.join(RELEASE_DIR, 'docs/src/reference/openapi.yaml')), aliases: true)
   operations = api['paths'].flat_map { |path, item| item.map { |verb, operation| [path, verb.upcase, operation] } }

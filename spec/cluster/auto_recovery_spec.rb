@@ -4,7 +4,7 @@ require_relative 'support/interrupted_ist'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'automatic recovery', type: :cluster do
-  ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
+  ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::SMALL)
 
   # A power loss before the SST is flushed leaves that member without a position.
   before { wait_sst_flushed }

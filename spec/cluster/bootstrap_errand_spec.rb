@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
   # Automatic bootstrap is off, so only the errand acts.
-  ClusterSpec.with_lab(self, 'recover', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC,
+  ClusterSpec.with_lab(self, 'recover', ops: ClusterSpec::SMALL,
                                         properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.galera_port' => 14_567 })
 
   def fingerprint

@@ -4,7 +4,7 @@ require 'time'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
-  ClusterSpec.with_lab(self, 'hook', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC, properties: { 'mariadb.drain.grace' => '20s' })
+  ClusterSpec.with_lab(self, 'hook', ops: ClusterSpec::SMALL, properties: { 'mariadb.drain.grace' => '20s' })
 
   after { |example| reset_cluster unless example.exception || example.metadata[:last] }
 

@@ -4,7 +4,7 @@ require_relative 'support/client_load'
 
 # Two proxies on their own VMs, with a client writing continuously through each.
 RSpec.describe 'the proxy', type: :cluster do
-  ops = ClusterSpec::SMALL_WITH_PROXY + ClusterSpec::RSYNC + Lab::OpsFiles.named('smoke-tests')
+  ops = ClusterSpec::SMALL_WITH_PROXY + Lab::OpsFiles.named('smoke-tests')
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
   ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => '20s' })
 

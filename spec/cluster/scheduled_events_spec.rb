@@ -6,7 +6,7 @@ RSpec.describe 'scheduled events', type: :cluster do
   include BackupHelpers
 
   properties = BackupHelpers::SHARE.merge('mariadb.event_scheduler' => true, 'backup.schedule' => '', 'backup.verify_schedule' => '')
-  ClusterSpec.with_lab(self, 'events', ops: BackupHelpers::OPS - ClusterSpec::RSYNC, properties: properties, rebuild_on_failure: false)
+  ClusterSpec.with_lab(self, 'events', ops: BackupHelpers::OPS, properties: properties, rebuild_on_failure: false)
 
   def enabled_on(name) = lab.members.select { |i| value(i, "SELECT status FROM mysql.event WHERE name = '#{name}'") == 'ENABLED' }
   def recorded(name) = lab.sql(1, "SELECT enabled FROM mariadb_galera.scheduled_events WHERE name = '#{name}'").out.strip

@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'starting and stopping a member', type: :cluster do
-  ClusterSpec.with_lab(self, 'start', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC,
+  ClusterSpec.with_lab(self, 'start', ops: ClusterSpec::SMALL,
                        properties: { 'mariadb.seeded_databases' => ['shop'],
                                      'mariadb.seeded_users' => { 'app' => { 'role' => 'schema', 'databases' => ['shop'], 'password' => %q(it's "se\\cret"), 'host' => '%' } } })
 

@@ -13,7 +13,6 @@ module ClusterSpec
   SMALL = Lab::OpsFiles.minimal.freeze
   SMALL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
   SMALL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
-  RSYNC = [File.join(RELEASE_DIR, 'templates/ops/rsync-sst.yml')].freeze
   LEDGERS = {}
 
   # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so

@@ -436,9 +436,9 @@ mod tests {
     fn sst_is_distinguished_from_ist() {
         let ist = "WSREP: Receiving IST: 3 writesets, seqnos 9-11";
         for (log, is_sst) in [
-            (format!("WSREP_SST: [INFO] rsync SST completed on joiner (20261130 18:20:19.1)\n{ist}"), true),
+            (format!("WSREP_SST: [INFO] mariabackup SST completed on joiner (20261130 18:20:19.1)\n{ist}"), true),
             (format!("WSREP_SST: [INFO] Proceeding with SST....\n{ist}"), true),
-            (format!("WSREP_SST: [INFO] rsync IST completed on joiner (20261130 18:20:19.1)\n{ist}"), false),
+            (format!("WSREP_SST: [INFO] mariabackup IST completed on joiner (20261130 18:20:19.1)\n{ist}"), false),
             (
                 "WSREP_SST: [INFO] Galera co-ords from recovery; 'xtrabackup_ist' received from donor: Running IST"
                     .into(),
@@ -699,7 +699,7 @@ mod tests {
                 DiskFull,
             ),
             ("[Note] WSREP: Shifting JOINER -> JOINED (TO: 12)", StateTransferComplete),
-            ("WSREP_SST: [INFO] rsync IST completed on joiner", SstBypassedForIst),
+            ("WSREP_SST: [INFO] mariabackup IST completed on joiner", SstBypassedForIst),
             (
                 "[ERROR] WSREP: sst_received failed: SST script passed bogus GTID: a:7. Preceding view GTID: a:8",
                 StoredViewAheadOfPosition,
@@ -808,7 +808,7 @@ mod tests {
             ("", 1 << 20, None, "the script writes a little for either kind"),
             ("", (1 << 20) + 1, Some(Sst), "more than 1 MiB means an SST"),
             ("Proceeding with SST", 0, Some(Sst), "the script logs an SST"),
-            ("rsync IST completed on joiner", 1 << 30, Some(Ist), "the log takes precedence over the size"),
+            ("mariabackup IST completed on joiner", 1 << 30, Some(Ist), "the log takes precedence over the size"),
             ("Proceeding with SST\nReceiving IST: 3 writesets", 1 << 30, Some(Ist), "IST after an SST"),
         ];
         check_all_rows(rows, |(log, written_bytes, kind, case)| {

@@ -9,8 +9,8 @@ use std::process::Command;
 
 /// The `PATH` of a stemcell.
 const SYSTEM_PATH: [&str; 4] = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
-/// The BOSH packages with the programs that SST scripts look up in `PATH`.
-const SST_TOOL_PATH: [&str; 2] = ["/var/vcap/packages/socat/bin", "/var/vcap/packages/rsync/bin"];
+/// The BOSH package with `socat`, which the SST script looks up in `PATH`.
+const SOCAT_DIR: &str = "/var/vcap/packages/socat/bin";
 
 /// Builds a command whose environment contains only the system's `PATH`.
 ///
@@ -22,7 +22,7 @@ pub fn external_command(program: impl AsRef<OsStr>) -> Command {
 }
 
 /// Builds a command for `mariadbd` or a MariaDB tool that starts other programs. Its environment contains only `PATH`,
-/// set to [`mariadb_search_path`].
+/// which includes the SST script and its tools.
 pub fn mariadb_command(program: &Path) -> Command {
     let directories: Vec<OsString> = mariadb_search_path(program).into_iter().map(PathBuf::into_os_string).collect();
     let mut command = external_command(program);
@@ -31,9 +31,9 @@ pub fn mariadb_command(program: &Path) -> Command {
 }
 
 /// Returns the directories in which the MariaDB program `program` finds SST scripts and their tools, in search order.
-pub fn mariadb_search_path(program: &Path) -> Vec<PathBuf> {
+fn mariadb_search_path(program: &Path) -> Vec<PathBuf> {
     let own_dir = program.parent().filter(|dir| dir.is_absolute()).map(Path::to_path_buf);
-    own_dir.into_iter().chain(SST_TOOL_PATH.into_iter().chain(SYSTEM_PATH).map(PathBuf::from)).collect()
+    own_dir.into_iter().chain([SOCAT_DIR].into_iter().chain(SYSTEM_PATH).map(PathBuf::from)).collect()
 }
 
 /// Builds a command that runs another program of this release with the current environment. The environment is that
@@ -52,7 +52,7 @@ mod tests {
         assert_eq!(environment(external_command("env")), "PATH=/usr/sbin:/usr/bin:/sbin:/bin\n");
         assert_eq!(
             environment(mariadb_command(Path::new("/usr/bin/env"))),
-            "PATH=/usr/bin:/var/vcap/packages/socat/bin:/var/vcap/packages/rsync/bin:/usr/sbin:/usr/bin:/sbin:/bin\n"
+            "PATH=/usr/bin:/var/vcap/packages/socat/bin:/usr/sbin:/usr/bin:/sbin:/bin\n"
         );
     }
 }

@@ -24,17 +24,15 @@ pub const RESTORE_DIR_SUFFIX: &str = "restoring";
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "performance_schema", "sys", "test"];
 
 /// Name fragments of top-level files that hold no table data. They belong to this release, Galera or the SST scripts.
-const NON_DATA_FILE_PATTERNS: [&str; 15] = [
+const NON_DATA_FILE_PATTERNS: [&str; 13] = [
     SERIES_MARKER_FILE,
     "grastate.dat",
     "gvwstate.dat",
     "galera.cache",
     "gcache.page",
     ".pid",
-    ".conf",
     ".sst",
     "sst_in_progress",
-    "rsync_sst",
     "xtrabackup_",
     "mariadb_backup_",
     "donor_galera_info",
@@ -48,8 +46,8 @@ const TC_LOG_FILE_NAME: &str = "tc.log";
 const TC_LOG_MAGIC: [u8; 4] = [254, 0x23, 0x05, 0x74];
 const TC_LOG_PAGE_BYTES: u64 = 4096;
 
-/// Pid files that the SST scripts write to the data directory.
-const SST_PID_FILES: [&str; 3] = ["wsrep_sst.pid", "rsync_sst.pid", "stunnel.pid"];
+/// The pid file that the SST script writes to the data directory.
+const SST_PID_FILE_NAME: &str = "wsrep_sst.pid";
 
 /// Returns whether a `.frm` file defines an InnoDB table with its own tablespace. `false` for views and partitioned
 /// tables.
@@ -292,10 +290,10 @@ impl DataDir {
         rename_durably(&self.path.join(TC_LOG_FILE_NAME), &self.path.join("tc.log.corrupt"))
     }
 
-    /// Removes stale pid files of the SST scripts. Call only while no SST is running. If a PID were reused, the next
+    /// Removes the SST script's stale pid file. Call only while no SST is running. If a PID were reused, the next
     /// SST would mistake that process for an earlier script and wait for it.
-    pub fn remove_sst_pid_files(&self) -> Result<()> {
-        SST_PID_FILES.iter().try_for_each(|name| remove_durably(&self.path.join(name)))
+    pub fn remove_sst_pid_file(&self) -> Result<()> {
+        remove_durably(&self.path.join(SST_PID_FILE_NAME))
     }
 
     /// Lists the quarantined and abandoned data directories next to this one.
@@ -625,7 +623,7 @@ mod tests {
         let fingerprint = dir.fingerprint().unwrap();
         let logs = ["mariabackup.move.log", "donor_galera_info"];
         for file in
-            ["grastate.dat", "gvwstate.dat", "wsrep_sst.pid", "rsync_sst_complete", "galera.cache"].iter().chain(&logs)
+            ["grastate.dat", "gvwstate.dat", "wsrep_sst.pid", "sst_in_progress", "galera.cache"].iter().chain(&logs)
         {
             fs::write(temp.path().join(file), "something else").unwrap();
         }
@@ -665,13 +663,13 @@ mod tests {
 
     // Covers: T3
     #[test]
-    fn only_sst_pid_files_are_removed() {
+    fn only_sst_pid_file_is_removed() {
         let (temp, dir) = temp_datadir();
-        for name in ["wsrep_sst.pid", "rsync_sst.pid", "stunnel.pid", "mariadbd.pid"] {
+        for name in ["wsrep_sst.pid", "mariadbd.pid"] {
             fs::write(temp.path().join(name), "1").unwrap();
         }
-        dir.remove_sst_pid_files().unwrap();
-        dir.remove_sst_pid_files().unwrap();
+        dir.remove_sst_pid_file().unwrap();
+        dir.remove_sst_pid_file().unwrap();
         assert_eq!(fs::read_dir(temp.path()).unwrap().count(), 1);
     }
 

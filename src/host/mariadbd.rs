@@ -483,7 +483,7 @@ mod tests {
             fs::write(&config.mariadb.error_log, log).unwrap();
             read_error_log_from(&config, error_log_offset_of_run(&config, pid))
         };
-        let first: &[u8] = b"\xff x\nStarting MariaDB 1 as process 7\nrsync SST completed on joiner\n";
+        let first: &[u8] = b"\xff x\nStarting MariaDB 1 as process 7\nmariabackup SST completed on joiner\n";
         let second: &[u8] = b"Starting MariaDB 1 as process 8\nshort\n";
         let both = [first, second].concat();
         assert_eq!(log_of_run(&both, 8), String::from_utf8_lossy(second));

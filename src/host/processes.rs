@@ -349,7 +349,7 @@ pub fn sst_bytes_written(server: i32) -> Option<u64> {
 
 /// Samples the donor SST scripts of `server` and the bytes that they have sent. Returns `None` if it is not donating.
 pub fn donor_sst_progress(server: i32) -> Option<OutgoingTransferSample> {
-    const SENDER_PROGRAMS: [&str; 5] = ["socat", "rsync", "openssl", "stunnel", "stunnel4"];
+    const SENDER_PROGRAMS: [&str; 2] = ["socat", "openssl"];
     let scripts = sst_script_pids(server, "donor");
     let is_sender = |pid: &i32| {
         let program = read_cmdline(*pid).and_then(|a| Path::new(a.first()?).file_name()?.to_str().map(str::to_owned));
@@ -438,7 +438,7 @@ mod tests {
     fn sst_script_is_matched_by_datadir() {
         let split_args = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
         let script = split_args(
-            "/bin/bash -ue /usr/bin/wsrep_sst_rsync --role joiner --datadir /var/vcap/store/mariadb/data/ --parent 7",
+            "/bin/bash -ue /usr/bin/wsrep_sst_mariabackup --role joiner --datadir /var/vcap/store/mariadb/data/",
         );
         assert!(is_sst_script_for_datadir(&script, Path::new("/var/vcap/store/mariadb/data")));
         assert!(!is_sst_script_for_datadir(&script, Path::new("/var/vcap/store/other")));

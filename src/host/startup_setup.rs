@@ -16,7 +16,7 @@ use nix::fcntl::OFlag;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Gid, Uid, User, fchown};
 
-use crate::child_command::{mariadb_command, mariadb_search_path};
+use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
 use crate::files::{rename_durably, sync_filesystem};
 use crate::log;
@@ -181,19 +181,6 @@ pub fn ensure_disk_mounted(disk: &Path) -> Result<()> {
         return Ok(());
     }
     bail!("no disk is mounted at {}; refusing to write to the VM's root disk instead", disk.display());
-}
-
-/// Fails if an external program that SST requires is not installed.
-pub fn ensure_sst_programs_installed(config: &MemberConfig) -> Result<()> {
-    let path = mariadb_search_path(&config.mariadb.program);
-    let is_installed = |program: &String| path.iter().any(|dir| dir.join(program).is_file());
-    match config.sst_programs.iter().find(|program| !is_installed(program)) {
-        None => Ok(()),
-        Some(program) => bail!(
-            "{program} is not installed on this VM: with TLS between members, `sst_method: rsync` would copy all data \
-             in clear text. Install it, or use `sst_method: mariabackup`"
-        ),
-    }
 }
 
 /// Fails if the disk is too small for a new data directory's redo log and gcache. An existing data directory is not

@@ -75,7 +75,6 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &required_paths)?;
     match arguments.hook {
         BoshHook::PreStart => {
-            startup_setup::ensure_sst_programs_installed(&config)?;
             version_checks_and_upgrade::ensure_no_downgrade(&config)?;
             ensure_my_cnf_valid_for_11_8(&config)?;
             option_check::ensure_options_accepted(&config)?;

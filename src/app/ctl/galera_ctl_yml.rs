@@ -277,7 +277,6 @@ impl MinimalCtlConfig {
                 persistent_disk: None,
             },
             certificate_expiries: BTreeMap::new(),
-            sst_programs: Vec::new(),
             hooks: None,
             auto_recovery: AutoRecovery::Errand,
             event_scheduler: false,

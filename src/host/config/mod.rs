@@ -135,9 +135,6 @@ pub struct MemberConfig {
     /// Certificate expiry times in Unix seconds, keyed by the BOSH property that supplies the certificate.
     #[serde(default)]
     pub certificate_expiries: BTreeMap<String, u64>,
-    /// External programs that SST requires and that this release does not ship.
-    #[serde(default)]
-    pub sst_programs: Vec<String>,
     #[serde(default)]
     pub hooks: Option<OperatorHooksConfig>,
 }

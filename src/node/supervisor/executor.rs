@@ -202,7 +202,7 @@ impl SupervisorExecutor {
             let reason = "the SST processes were killed because their mariadbd has exited";
             log::warn("sst.orphaned", &[("processes", &killed), ("reason", &reason)]);
         }
-        if let Err(e) = self.datadir.remove_sst_pid_files() {
+        if let Err(e) = self.datadir.remove_sst_pid_file() {
             log::error("sst.cleanup_failed", &[("reason", &error_text(e))]);
         }
     }

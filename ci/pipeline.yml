@@ -44,7 +44,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/unpack ../blobstore/blobstore.tar blobs; ci/test; ci/test --extended']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/release unpack ../blobstore/blobstore.tar blobs; ci/test; ci/test --extended']}
 
 # The `test` job uses Debian's MariaDB. This job ensures that the packaged servers compile and run before a release.
 - name: packages
@@ -68,10 +68,10 @@ jobs:
         - -euc
         - |
           ci/setup all
-          ci/unpack ../blobstore/blobstore.tar blobs
-          ci/blobs
-          ci/compile galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
-          ci/test-packages
+          ci/release unpack ../blobstore/blobstore.tar blobs
+          ci/release blobs
+          ci/release compile galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
+          ci/test packages
           LAB_SERIES=11.8 ci/test --only compiled_packages
 
 - name: nightly
@@ -86,21 +86,21 @@ jobs:
     across:
     - var: command
       values:
-      - ci/deny
-      - cargo build --locked --release; ci/blobs galera-4; ci/compile galera-4; ci/chaos 100
+      - ci/release deny
+      - cargo build --locked --release; ci/release blobs galera-4; ci/release compile galera-4; ci/chaos 100
       - export LAB_SERIES=11.8; ci/test; ci/test --extended
-      - ci/test-integrations
-      - ci/test-chaos
-      - ci/model 600
-      - cargo install --locked cargo-mutants; ci/mutants
-      - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/fuzz 10
+      - ci/test integrations
+      - ci/test chaos
+      - ci/test model 600
+      - cargo install --locked cargo-mutants; ci/test mutants
+      - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/test fuzz 10
     image: image
     privileged: true
     timeout: 8h
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/setup all; ci/unpack ../blobstore/blobstore.tar blobs; ((.:command))']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/setup all; ci/release unpack ../blobstore/blobstore.tar blobs; ((.:command))']}
 
 - name: final-release
   serial: true
@@ -124,7 +124,7 @@ jobs:
         - |
           ci/setup packages
           version=$(grep -m 1 '^version' src/workspace.toml | cut -d '"' -f 2)
-          ci/unpack ../blobstore/blobstore.tar blobs .blobstore
+          ci/release unpack ../blobstore/blobstore.tar blobs .blobstore
           ci/release --final "$version" "../artifacts/mariadb-galera-$version.tgz"
           tar cf ../artifacts/blobstore.tar --hard-dereference .blobstore blobs
           git add CHANGELOG.md releases .final_builds

@@ -1,16 +1,16 @@
 ---
 # Origin and license of each blob in config/blobs.yml.
 #
-#   url      The upstream project's own download, which `ci/blobs` tries first. Set it only if the blob is byte-identical
+#   url      The upstream project's own download, which `ci/release blobs` tries first. Set it only if the blob is byte-identical
 #            to that file. %{version} stands for the version, and %{date} for the eight-digit date in it.
 #   source   Debian source package that has the same archive. Entries with neither `url` nor `source` are Rust toolchain
 #            components.
 #   patches  The blob is Debian's patch archive instead of the upstream archive.
-#   series   `ci/blobs --update` stays within this release series.
+#   series   `ci/release blobs --update` stays within this release series.
 #   shipped  True if the component ends up in a deployed package, false if it is used only at build time.
 #
 # Every download is verified against the size and SHA-256 in config/blobs.yml. The crates archive is not listed here,
-# because `ci/vendor` builds it.
+# because `ci/release vendor` builds it.
 galera-4/boost-1.74.0+ds1.tar.xz:
   name: 'Boost'
   version: '1.74.0'

@@ -8,14 +8,14 @@ class Lab
   # Populates a lab's /var/vcap/packages. By default it holds the executables that Cargo built and symlinks to Debian's
   # MariaDB, Galera and HAProxy.
   #
-  # LAB_COMPILED names packages to take from `ci/compile` instead ("1" means all). Without it, any PREFER_COMPILED
+  # LAB_COMPILED names packages to take from `ci/release compile` instead ("1" means all). Without it, any PREFER_COMPILED
   # package that has been compiled is used.
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
                  resolveip mariadb-dump].freeze
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
     COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
-    # Debian's versions of these differ from the release's. `ci/test-packages` compiles them.
+    # Debian's versions of these differ from the release's. `ci/test packages` compiles them.
     PREFER_COMPILED = %w[galera-4 haproxy rsync socat].freeze
     # socat and rsync are found by PATH.
     DEBIAN = { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
@@ -95,7 +95,7 @@ class Lab
     def debian_packages = DEBIAN.merge(Series::ALL.select(&:installed?).to_h { |series| [series.package, mariadb_links(series)] })
 
     def compiled_package(name)
-      self.class.compiled_dir(name) or raise Error, "LAB_COMPILED: package #{name} is not compiled: run `ci/blobs #{name}` and `ci/compile #{name}`"
+      self.class.compiled_dir(name) or raise Error, "LAB_COMPILED: package #{name} is not compiled: run `ci/release blobs #{name}` and `ci/release compile #{name}`"
     rescue Release::Error => e
       raise Error, "LAB_COMPILED: #{e.message}"
     end

@@ -22,9 +22,9 @@ module Release
       check_tree
       check_blobstore
       check_cargo_version
-      run('ci/blobs')
-      run('ci/vendor', '--check')
-      # ci/blobs updates config/blobs.yml if Cargo.lock has changed.
+      run('ci/release', 'blobs')
+      run('ci/release', 'vendor', '--check')
+      # ci/release blobs updates config/blobs.yml if Cargo.lock has changed.
       check_tree
       Dir.mktmpdir { |dir| copy_results(*build(dir)) }
       puts "Built #{@tarball}. Review #{file('md')}, back up #{BLOBSTORE}, and then run:",

@@ -50,7 +50,7 @@ module Release
       return YAML.load_file(directory('spec.lock')).fetch('fingerprint') if vendored?
       missing = unmatched
       if missing.any?
-        raise Error, "package #{name}: nothing matches #{missing.join(', ')}; run `ci/blobs` to fetch blobs, or `ci/vendor` to build the crates archive"
+        raise Error, "package #{name}: nothing matches #{missing.join(', ')}; run `ci/release blobs` to fetch blobs, or `ci/release vendor` to build the crates archive"
       end
       entries = files.to_h { |path, file| [path, "#{digest(file)}#{mode(file)}"] }.merge('packaging' => digest(directory('packaging')))
       text = "v2#{entries.sort.join}#{(spec['dependencies'] || []).sort.join(',')}"

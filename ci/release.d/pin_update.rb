@@ -3,7 +3,7 @@
 require_relative 'blobs'
 
 module Release
-  # Implements `ci/blobs --update`: moves pins to the newest versions that Debian serves now. New checksums come from
+  # Implements `ci/release blobs --update`: moves pins to the newest versions that Debian serves now. New checksums come from
   # Debian's signed index. Everything is downloaded before the first file changes.
   class PinUpdate
     # A pinned blob and the Debian archive that replaces it. `download` is the local copy of that archive.

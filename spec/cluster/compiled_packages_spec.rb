@@ -2,14 +2,14 @@
 
 require_relative 'support/cluster_helpers'
 
-# Runs the packages built by `ci/compile`. The other specs use Debian's server and Cargo's build.
+# Runs the packages built by `ci/release compile`. The other specs use Debian's server and Cargo's build.
 RSpec.describe 'a cluster on compiled packages', :packages, type: :cluster do
   unused = (Lab::Series::ALL - [Lab::Series.chosen]).map(&:package)
   built, missing = (Lab::Packages::COMPILED - unused).partition { |name| Lab::Packages.compiled_dir(name) }
   define_method(:built) { built }
 
   before(:context) do
-    skip "NOT BUILT HERE: none of #{missing.join(', ')} is compiled; run `ci/compile`" if built.empty?
+    skip "NOT BUILT HERE: none of #{missing.join(', ')} is compiled; run `ci/release compile`" if built.empty?
     ENV['LAB_COMPILED'] = built.join(',')
   end
   after(:context) { ENV.delete('LAB_COMPILED') }

@@ -68,7 +68,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(document['connectivity'].size).to eq(6)
   end
 
-  # ci/forecast tests the other failures.
+  # ci/test forecast tests the other failures.
   it 'forecasts from the current settings as errand output, JSON and metrics, and a member rejoins as predicted', restarts: true do
     forecast = -> { JSON.parse(ctl(0, 'forecast', '--json').out)['forecast'] || {} }
     forecast_case = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['targets']] == failure } || {} }

@@ -18,7 +18,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     it 'runs the Galera version that the release ships', :packages do
-      skip "NOT BUILT HERE: the lab uses Debian's older Galera; run `ci/compile galera-4`" unless Lab::Packages.compiled.include?('galera-4')
+      skip "NOT BUILT HERE: the lab uses Debian's older Galera; run `ci/release compile galera-4`" unless Lab::Packages.compiled.include?('galera-4')
       # Galera may omit the leading 26, which is the wsrep API version.
       shipped = Release::Package.new('galera-4').files.keys.join[/galera-4-26\.([\d.]+)\.tar/, 1]
       expect(log(0, 'mariadb/mariadb.err.log')).to match(/wsrep_load\(\): Galera (26\.)?#{Regexp.escape(shipped)}\(/)

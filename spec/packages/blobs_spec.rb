@@ -5,7 +5,7 @@ require_relative '../../ci/release.d/crates'
 require_relative 'source_server'
 
 # Runs the scripts in a miniature release that pins HAProxy 3.0.1 and Debian's patches for it.
-RSpec.describe 'ci/blobs' do
+RSpec.describe 'ci/release blobs' do
   let(:root) { Dir.mktmpdir }
   let(:server) { SourceServer.new }
   let(:source) { 'haproxy/haproxy-3.0.1.tar.gz' }
@@ -14,8 +14,8 @@ RSpec.describe 'ci/blobs' do
   let(:debian_path) { '/debian/pool/haproxy_3.0.1.orig.tar.gz' }
 
   before do
-    write('ci/vendor', "#!/bin/sh\necho ci/vendor \"$@\"\n", perm: 0o755)
-    FileUtils.cp_r(%w[blobs release release.d test.d].map { |name| File.join(RELEASE_DIR, 'ci', name) }, File.join(root, 'ci'))
+    FileUtils.cp_r(File.join(RELEASE_DIR, 'ci'), root)
+    write('ci/release.d/vendor', "#!/bin/sh\necho ci/release vendor \"$@\"\n", perm: 0o755)
     write('bin/bosh', File.read(File.join(__dir__, 'fake_bosh')), perm: 0o755)
     write('packages/haproxy/spec', File.read(File.join(RELEASE_DIR, 'packages/haproxy/spec')))
     write(Release::Blob::INDEX, { patches => entry('patches 3.0.1-1+deb13u1'), source => entry('source 3.0.1') }.to_yaml)
@@ -70,7 +70,7 @@ RSpec.describe 'ci/blobs' do
 
   describe 'download order' do
     it "prefers the upstream project's download" do
-      run('ci/blobs')
+      run('ci/release blobs')
       expect(blobs).to eq(patches => 'patches 3.0.1-1+deb13u1', source => 'source 3.0.1')
       expect(source_requests).to eq([upstream_path])
     end
@@ -78,7 +78,7 @@ RSpec.describe 'ci/blobs' do
     { 'is missing' => [nil, '404'], 'has another SHA-256' => ['SOURCE 3.0.1', 'has sha256:'], 'is truncated' => ['source', 'has 6 bytes'] }.each do |fault, (text, reason)|
       it "falls back to Debian's copy when the upstream file #{fault}" do
         server.files[upstream_path] = text
-        expect(run('ci/blobs')).to match(/#{upstream_path}: .*#{reason}/)
+        expect(run('ci/release blobs')).to match(/#{upstream_path}: .*#{reason}/)
         expect(source_requests).to eq([upstream_path, debian_path])
         expect(blobs).to include(source => 'source 3.0.1')
       end
@@ -86,23 +86,23 @@ RSpec.describe 'ci/blobs' do
 
     it 'keeps nothing and reports both origins when both copies are corrupt' do
       server.files.merge!(upstream_path => 'SOURCE 3.0.1', debian_path => 'SOURCE 3.0.1')
-      expect(run('ci/blobs', exit_code: 1)).to match(/could not fetch #{source}.*\n.*#{upstream_path}: .*has sha256:.*\n.*Debian.*Hash Sum mismatch/)
+      expect(run('ci/release blobs', exit_code: 1)).to match(/could not fetch #{source}.*\n.*#{upstream_path}: .*has sha256:.*\n.*Debian.*Hash Sum mismatch/)
       expect(blobs.keys).to eq([patches])
     end
 
     it 'skips a valid blob, replaces a corrupt one and removes an unlisted one' do
-      run('ci/blobs')
+      run('ci/release blobs')
       write("blobs/#{source}", 'SOURCE 3.0.1')
       write('blobs/haproxy/haproxy-3.0.0.tar.gz', 'source 3.0.0')
       server.requests.clear
-      run('ci/blobs')
+      run('ci/release blobs')
       expect(server.requests).to eq([upstream_path])
       expect(blobs).to eq(patches => 'patches 3.0.1-1+deb13u1', source => 'source 3.0.1')
     end
 
     it 'does not suggest moving the pins when the mirror is unreachable' do
       server.stop
-      ['ci/blobs', 'ci/blobs --check'].each do |command|
+      ['ci/release blobs', 'ci/release blobs --check'].each do |command|
         output = run(command, exit_code: 1)
         expect(output).to include('apt-get update')
         expect(output).not_to include('--update')
@@ -123,7 +123,7 @@ RSpec.describe 'ci/blobs' do
     it 'is the command that ci/release prints when Debian has replaced its patches' do
       publish('2.6.9-1', '3.0.1-1', '3.0.1-1+deb13u10', '3.0.1-1+deb13u9', '3.0.2~rc1-1', '3.2.0-1')
       expected = read(Release::Blob::UPSTREAM).gsub('deb13u1', 'deb13u10')
-      expect(follow_advice).to include("ci/vendor\n", 'ci/compile haproxy')
+      expect(follow_advice).to include("ci/release vendor\n", 'ci/release compile haproxy')
       expect(blobs).to eq('haproxy/debian-3.0.1-1+deb13u10.tar.xz' => 'patches 3.0.1-1+deb13u10', source => 'source 3.0.1')
       expect(read(Release::Blob::UPSTREAM)).to eq(expected)
     end
@@ -153,16 +153,16 @@ RSpec.describe 'ci/blobs' do
     end
 
     it 'leaves the newest version pinned' do
-      expect { run("ci/blobs --update #{source}") }.not_to(change { config })
+      expect { run("ci/release blobs --update #{source}") }.not_to(change { config })
     end
 
     it 'changes nothing when Debian has only older versions, other series or another compression' do
       before = config
       publish('3.0.0-1', '3.0.1-1', '3.2.0-1')
-      expect(run("ci/blobs --update #{patches}", exit_code: 1)).to include('3.0.0-1, 3.0.1-1, 3.2.0-1', 'docs/development/releasing.md')
+      expect(run("ci/release blobs --update #{patches}", exit_code: 1)).to include('3.0.0-1, 3.0.1-1, 3.2.0-1', 'docs/development/releasing.md')
       publish('3.0.2-1', compression: 'bz2')
-      expect(run("ci/blobs --update #{patches}", exit_code: 1)).to include('haproxy/haproxy-3.0.2.tar.bz2 does not match')
-      expect(run('ci/blobs --update haproxy', exit_code: 1)).to include('haproxy is not', source)
+      expect(run("ci/release blobs --update #{patches}", exit_code: 1)).to include('haproxy/haproxy-3.0.2.tar.bz2 does not match')
+      expect(run('ci/release blobs --update haproxy', exit_code: 1)).to include('haproxy is not', source)
       expect([config, blobs]).to eq([before, {}])
     end
   end
@@ -176,9 +176,9 @@ RSpec.describe 'ci/blobs' do
     end
 
     it 'warns in the final summary about a vanished archive, even if blobs/ has a copy' do
-      run('ci/blobs')
+      run('ci/release blobs')
       publish('3.0.1-2')
-      expect(summary).to include('WARNING', "ci/blobs --update #{patches}\n").and match(/^All tests passed .*WARNING.*\n\z/)
+      expect(summary).to include('WARNING', "ci/release blobs --update #{patches}\n").and match(/^All tests passed .*WARNING.*\n\z/)
       expect(summary('false', exit_code: 1)).to include('WARNING', 'FAILED: other')
     end
   end

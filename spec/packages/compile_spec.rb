@@ -6,7 +6,7 @@ require_relative '../../ci/release.d/compile'
 
 # Checks the release's packages, compiled as on a compilation VM. Small packages are compiled on demand from blobs
 # that must already be fetched. The large ones take longer than all other tests together, so they are skipped unless
-# `ci/compile` has built them.
+# `ci/release compile` has built them.
 RSpec.describe 'Package', :packages do
   small = %w[rust-1-linux mariadb-galera galera-backup socat rsync haproxy galera-4]
   large = %w[mariadb mariadb-11-8]
@@ -61,9 +61,9 @@ RSpec.describe 'Package', :packages do
         globs = [compile.package, *compile.package.dependencies].flat_map(&:globs)
         missing = Release::Blob.all.select { |blob| globs.any? { |g| File.fnmatch?(g, blob.path, File::FNM_PATHNAME) } && blob.mismatch }
         if missing.any?
-          skip "NOT BUILT HERE: package #{name} needs the blobs #{missing.map(&:path).join(', ')}; run `ci/blobs #{name}`"
+          skip "NOT BUILT HERE: package #{name} needs the blobs #{missing.map(&:path).join(', ')}; run `ci/release blobs #{name}`"
         elsif large.include?(name) && !compile.compiled?
-          skip "NOT BUILT HERE: package #{name} has not been compiled from the current sources; run `ci/compile #{name}`"
+          skip "NOT BUILT HERE: package #{name} has not been compiled from the current sources; run `ci/release compile #{name}`"
         end
         @directory = compile.call
       end

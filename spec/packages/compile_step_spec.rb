@@ -4,7 +4,7 @@ require 'tmpdir'
 require_relative '../../ci/release.d/compile'
 
 # Tests Release::Compile with dummy packages that inspect their environment. compile_spec.rb covers the real packages.
-RSpec.describe 'ci/compile' do
+RSpec.describe 'ci/release compile' do
   let(:root) { Dir.mktmpdir('release-', '/var/tmp') }
   let(:lines) { [] }
 

@@ -30,7 +30,7 @@ RSpec.describe 'The crates archive' do
     expect(Release::Crates.checksums(@archive)).to eq(locked)
   end
 
-  it 'matches config/blobs.yml (run `ci/vendor` after changing Cargo.lock)' do
+  it 'matches config/blobs.yml (run `ci/release vendor` after changing Cargo.lock)' do
     blob = Release::Blob.new(Release::Crates::BLOB, Release::Blob.index.fetch(Release::Crates::BLOB))
     expect(blob.mismatch(@archive)).to be_nil
   end

@@ -32,7 +32,7 @@ RSpec.describe 'ci/release --final' do
 
   before do
     Dir.glob(%w[.gitignore LICENSE config/final.yml ci/release ci/release.d/*], base: RELEASE_DIR).each { |f| write(f, File.binread(File.join(RELEASE_DIR, f))) }
-    { 'ci/blobs' => "#!/bin/sh\nmkdir -p blobs", 'ci/vendor' => "#!/bin/sh\n", 'config/blobs.yml' => '{}',
+    { 'ci/release.d/blobs' => "#!/bin/sh\nmkdir -p blobs", 'ci/release.d/vendor' => "#!/bin/sh\n", 'config/blobs.yml' => '{}',
       'config/upstream.yml' => '{a: {name: Galera, version: 4, shipped: true}, b: {name: Check, version: 1}}',
       'packages/p/spec' => '{name: p, files: [file]}', 'packages/p/packaging' => ':', 'src/file' => 'text',
       'jobs/j/spec' => '{name: j, packages: [p]}', 'jobs/j/monit' => '',

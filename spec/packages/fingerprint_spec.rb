@@ -53,7 +53,7 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
 
   it 'fails with a hint when the crates archive is missing' do
     FileUtils.rm(File.join(@root, 'blobs/mariadb-galera/crates.tar'))
-    expect { fingerprint }.to raise_error(Release::Error, /nothing matches mariadb-galera.crates.tar; .*`ci.vendor`/)
+    expect { fingerprint }.to raise_error(Release::Error, /nothing matches mariadb-galera.crates.tar; .*`ci.release vendor`/)
   end
 
   it 'covers the files that Cargo.toml and Cargo.lock in the repository root link to' do

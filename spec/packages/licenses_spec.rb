@@ -4,7 +4,7 @@ require_relative '../../ci/release.d/crates'
 require_relative '../../ci/release.d/licenses'
 
 RSpec.describe 'Licenses' do
-  it 'are all listed in docs/development/licenses.md (run `ci/vendor` after changing Cargo.lock or config/upstream.yml)' do
+  it 'are all listed in docs/development/licenses.md (run `ci/release vendor` after changing Cargo.lock or config/upstream.yml)' do
     expect(File.read(File.join(RELEASE_DIR, Release::Licenses::DOCUMENT))).to eq(Release::Licenses.document)
     expect(Release::Licenses.crates.map { |c| "#{c['name']}-#{c['version']}.crate" }).to match_array(Release::Crates.locked.map(&:file))
   end

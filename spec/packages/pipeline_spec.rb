@@ -44,7 +44,7 @@ RSpec.describe 'ci/pipeline.yml' do
     triggers = plans.transform_values { |plan| plan.filter_map { |step| step['get'] if step['trigger'] } }
     expect(triggers).to eq('test' => ['repo'], 'packages' => ['midnight'], 'nightly' => ['midnight'], 'final-release' => [])
     expect(plans.values_at('packages', 'final-release')).to match(%w[test packages].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
-    expect(commands['packages'][%r{ci/compile (.*)}, 1].split).to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
+    expect(commands['packages'][%r{ci/release compile (.*)}, 1].split).to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
   end
 
   it 'uses exactly the variables listed in docs/development/pipeline.md' do
@@ -58,7 +58,7 @@ RSpec.describe 'ci/pipeline.yml' do
       setup = 'mkdir -p repo/ci good/blobs good/ci link; echo ours >repo/ci/test; echo theirs | tee good/blobs/test >good/ci/test; ln -s ci link/blobs; ' \
              'tar cf good.tar -C good blobs ci; tar cf bad.tar -C link blobs; tar rf bad.tar -C good blobs/test; touch none.tar'
       expect(system('sh', '-ec', setup, chdir: dir)).to be(true)
-      unpack = ->(name) { system(File.join(RELEASE_DIR, 'ci/unpack'), "../#{name}.tar", 'blobs', chdir: "#{dir}/repo", err: File::NULL) }
+      unpack = ->(name) { system(File.join(RELEASE_DIR, 'ci/release'), 'unpack', "../#{name}.tar", 'blobs', chdir: "#{dir}/repo", err: File::NULL) }
       expect(%w[bad none good].map(&unpack)).to eq([false, true, true])
       expect(%w[ci blobs].map { |folder| File.read("#{dir}/repo/#{folder}/test") }).to eq(%W[ours\n theirs\n])
     end

@@ -26,11 +26,11 @@ RSpec.describe 'ci/release' do
     end
   end
 
-  it 'builds a tarball of all jobs and packages, with the fingerprints that ci/compile computes' do
+  it 'builds a tarball of all jobs and packages, with the fingerprints that ci/release compile computes' do
     installed = system('which', 'bosh', out: File::NULL)
     skip 'NOT BUILT HERE: the bosh CLI is not installed, so `bosh create-release` was not tested' unless installed
     missing = Release::Blob.all.select(&:mismatch).map(&:path)
-    skip "NOT BUILT HERE: `ci/blobs` has not fetched #{missing.join(', ')}" if missing.any?
+    skip "NOT BUILT HERE: `ci/release blobs` has not fetched #{missing.join(', ')}" if missing.any?
     tarball = File.join(@dir, 'release.tgz')
     # The bosh CLI records its builds in the release directory, so build in a temporary copy.
     Dir.mktmpdir(nil, File.join(RELEASE_DIR, 'target')) do |copy|

@@ -119,7 +119,7 @@ fn swapping_a_required_effect_ordering_violates_a_property() {
 // The other orderings are harmless because no rule trusts one of these files alone.
 // Covers: H12
 #[test]
-#[ignore = "run by ci/model"]
+#[ignore = "run by ci/test model"]
 fn exhaustive_swapping_other_effect_orderings_is_harmless() {
     let lists = [
         &[SaveFence, SaveState, WriteGrastate, SetSafeToBootstrap, MoveGvwstate, WriteGvwstate, StartOrPromote][..],

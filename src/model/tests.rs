@@ -1,7 +1,7 @@
 //! Model runs and mutation tests.
 //!
 //! Small runs are ordinary tests. Larger ones are ignored by default and run by `ci/test --extended`. Tests named
-//! `exhaustive_*` take hours and are run by `ci/model`.
+//! `exhaustive_*` take hours and are run by `ci/test model`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -569,7 +569,7 @@ fn properties_hold_on_random_walks_with_up_to_five_members() {
 
 // Covers: G9, H12, H13
 #[test]
-#[ignore = "run by ci/model"]
+#[ignore = "run by ci/test model"]
 fn exhaustive_properties_hold_with_more_faults() {
     let manual = world_after(
         SimWorld::healthy(3, 1, 2).with_manual_bootstrap(),

@@ -2,7 +2,7 @@
 //!
 //! Each failure is applied to the current observations, and the supervisor's own rules ([`protocol::rules::start_decision`])
 //! decide what each member would do. Only Galera's behavior is modeled here: which partition keeps quorum, and that
-//! running members merge again. `ci/forecast` checks the predictions against real clusters.
+//! running members merge again. `ci/test forecast` checks the predictions against real clusters.
 //!
 //! | Module | Purpose |
 //! |---|---|

@@ -54,8 +54,18 @@ RSpec.describe 'ci/release compile' do
 
   # `install -D` in uutils 0.7 replaces that symlink with a directory (uutils/coreutils issue 11469). The host's GNU
   # install does not, so compiling here would not detect the problem.
-  it 'finds no `install -D` in the packaging scripts' do
-    expect(Release::Package.all.reject(&:vendored?).select { |p| p.packaging.match?(/\binstall\b.* -D/) }.map(&:name)).to eq([])
+  it 'finds no `install -D` in the packaging scripts, or in the scripts that they source' do
+    scripts = Release::Package.all.reject(&:vendored?).map { |package| package.directory('packaging') }
+    # A sourced script is in src/, whether this package or a dependency ships it. The loop also visits what it appends.
+    scripts.each do |script|
+      File.read(script).scan(/^\s*(?:source|\.) +"?([^\s"]+)/) do |(sourced)|
+        found = Dir.glob(File.join(RELEASE_DIR, 'src/**', File.basename(sourced)))
+        expect(found).not_to be_empty, "#{script} sources #{sourced}, which is not in src/"
+        scripts.concat(found - scripts)
+      end
+    end
+    expect(scripts).to include(end_with('/cargo-build.sh'), end_with('/compile.env'))
+    expect(scripts.select { |script| File.read(script).match?(/^[^#\n]*\binstall\b.* -[a-zA-Z]*D/) }).to eq([])
   end
 
   it 'blocks network access' do

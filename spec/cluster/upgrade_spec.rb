@@ -65,4 +65,11 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
     expect(lab.sql(0, "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'")).to be_ok
     expect(check(2)).to eq([0, 'All members run MariaDB 11.8.'])
   end
+
+  it 'replaces a lost disk by SST between 11.8 members, which still reserve the names of their files' do
+    step('one member loses its disk') { lab.recreate(2, lose_disk: true) }
+    expect(log(2, 'mariadb/mariadb.err.log')).to include('mariabackup SST completed on joiner')
+    expect(value(2, 'SELECT id FROM ledger.prices')).to eq('7')
+    expect(lab.sql(2, 'CREATE DATABASE undo001').err).to include('Incorrect database name')
+  end
 end

@@ -23,6 +23,30 @@ RSpec.describe 'job mariadb: the series property', type: :rendering do
     fatal.each { |option| expect(help.('11.8', option).first).to include("unknown variable '#{option}") }
   end
 
+  { '10.11' => {}, '11.8' => { mariadb_11_8: true } }.each do |name, tags|
+    it "reserves database names on #{name} without making an SST keep the files of those names", **tags do
+      usr = Lab::Series.named(name).usr
+      Dir.mktmpdir do |dir|
+        FileUtils.mkdir_p(%w[store/mariadb/data data/mariadb/tmp].map { |path| File.join(dir, path) })
+        File.write("#{dir}/my.cnf", files(name).fetch('config/my.cnf').gsub(/^(wsrep_provider|log_error|basedir|\w+_dir) = .*/, '').gsub('/var/vcap', dir))
+        defaults = "--defaults-file=#{dir}/my.cnf"
+        help, = Open3.capture2e("#{usr}/sbin/mariadbd", defaults, '--wsrep-on=OFF', '--verbose', '--help')
+        expect(help[/^ignore-db-dirs +(\S+)/, 1]&.split(',')).to include('undo001', 'ib_buffer_pool', 'xtrabackup_checkpoints')
+
+        # The joiner keeps what this function prints. The script of 10.11.19 does not have it yet.
+        function = File.read("#{usr}/bin/wsrep_sst_common")[/^get_ignore_db_dirs\(\).*?^}$/m]
+        if function || name == '11.8'
+          environment = { 'MY_PRINT_DEFAULTS' => "#{usr}/bin/my_print_defaults", 'WSREP_SST_OPT_DEFAULT' => defaults }
+          expect(Open3.capture2e(environment, 'bash', '-c', "#{function}\nget_ignore_db_dirs --mysqld")).to match(["\n", be_success])
+        end
+        # The spellings that the function of 11.8.10 recognizes.
+        options, = Open3.capture2e("#{usr}/bin/my_print_defaults", defaults, '--mysqld')
+        expect(options).to include('undo001')
+        expect(options.lines.grep(/\A--(loose-)?ignore[-_]db[-_]dir/)).to eq([])
+      end
+    end
+  end
+
   it 'rejects a series that is unknown or not installed on the VM' do
     expect { files('11.4') }.to raise_error(/series: expected 10.11 or 11.8/)
     [links.except('mariadb-11-8'), links.merge('mariadb-11-8' => proxy_link)].each do |without|

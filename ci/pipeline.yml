@@ -70,7 +70,7 @@ jobs:
           ci/setup all
           ci/release unpack ../blobstore/blobstore.tar blobs
           ci/release blobs
-          ci/release compile galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
+          ci/release compile galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat
           ci/test packages
           LAB_SERIES=11.8 ci/test --only compiled_packages
 

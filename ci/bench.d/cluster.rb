@@ -18,7 +18,7 @@ module Bench
     def self.deploy(lab, column, members: 3)
       lab.down
       user = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => CREDENTIALS[:password] }
-      lab.up(nodes: members, ops: Lab::OpsFiles.minimal('rsync-sst', proxy: true),
+      lab.up(nodes: members, ops: Lab::OpsFiles.minimal(proxy: true),
              properties: { 'mariadb.network_profile' => PROFILES.fetch(column), 'mariadb.seeded_databases' => ['ledger'],
                            'mariadb.seeded_users' => { CREDENTIALS[:user] => user } })
       cluster = new(lab, column)

@@ -104,7 +104,7 @@ module Chaos
     def stop_joiner
       joiner, = pick(1)
       @lab.stop(joiner)
-      # The rate limit makes even an rsync SST last long enough. It belongs to the address, so it survives the VM.
+      # The rate limit makes the SST last long enough. It belongs to the address, so it survives the VM.
       nft(joiner, 'add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }; ' \
                   'add rule inet chaos in tcp dport 4444 limit rate over 200 kbytes/second drop')
       @lab.recreate(joiner, lose_disk: true, await: false)

@@ -11,21 +11,21 @@ module Chaos
 
   # The cluster configuration for a seed. Consecutive seeds share a configuration, and so a lab, because deploying takes
   # longer than most schedules.
-  Options = Struct.new(:members, :sst, :tls, :arbitrator, :proxy, :recovery, :links, :extra_ops, :extra_properties, keyword_init: true) do
+  Options = Struct.new(:members, :tls, :arbitrator, :proxy, :recovery, :links, :extra_ops, :extra_properties, keyword_init: true) do
     # Command-line settings override the drawn ones.
     def self.draw(seed, members: nil, links: nil, ops: [], properties: {})
       random = Random.new(seed / SEEDS_PER_CLUSTER)
       count = members || [3, 3, 3, 3, 3, 2, 2, 4, 5].sample(random: random)
       tls = random.rand < 0.25
-      new(members: count, sst: !tls && random.rand < 0.5 ? 'rsync' : 'mariabackup', tls: tls,
-          arbitrator: random.rand < 0.5 && count == 2, proxy: random.rand < 0.25 || seed >= FIRST_EVICTION_SEED,
+      # An unused draw. Without it, recorded seeds would get other configurations.
+      random.rand unless tls
+      new(members: count, tls: tls, arbitrator: random.rand < 0.5 && count == 2, proxy: random.rand < 0.25 || seed >= FIRST_EVICTION_SEED,
           recovery: random.rand < 0.15 ? 'errand' : 'provable',
           links: links || (seed >= FIRST_OPERATION_SEED && random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops, extra_properties: properties)
     end
 
     def ops
-      names = [('rsync-sst' if sst == 'rsync'), ('arbitrator' if arbitrator)]
-      Lab::OpsFiles.minimal(*names.compact, tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] + extra_ops
+      Lab::OpsFiles.minimal(*('arbitrator' if arbitrator), tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] + extra_ops
     end
 
     # Timeouts are shortened to match schedules that last seconds.
@@ -35,13 +35,12 @@ module Chaos
         'mariadb.join_stall_timeout' => "#{20 * Lab::TIMEOUT_FACTOR}s",
         'mariadb.bootstrap_stall_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
         'mariadb.drain.unhealthy_peer_timeout' => '5s', 'mariadb.seeded_databases' => ['chaos'],
-        # An rsync donor waits for running statements, including those that wait for a row lock.
         'mariadb.additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timeout' => 10 } },
         'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }.merge(extra_properties)
     end
 
     def to_s
-      ["#{members} members", sst, "#{links} links", ('TLS' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy), "auto_recovery #{recovery}", *extra_ops, *extra_properties.map { |path, value| "#{path}=#{value}" }].compact.join(', ')
+      ["#{members} members", "#{links} links", ('TLS' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy), "auto_recovery #{recovery}", *extra_ops, *extra_properties.map { |path, value| "#{path}=#{value}" }].compact.join(', ')
     end
   end
 end

@@ -19,8 +19,7 @@ module RandomRestores
 
     def initialize(lab)
       @lab = lab
-      # DDL during a mariabackup SST can make the joiner inconsistent (docs/src/reference/limitations.md).
-      lab.up(ops: Lab::OpsFiles.minimal('rsync-sst', 'backup', 'backup-binlogs', proxy: true), properties: PROPERTIES)
+      lab.up(ops: Lab::OpsFiles.minimal('backup', 'backup-binlogs', proxy: true), properties: PROPERTIES)
       @addresses = [*lab.members, lab.instances_with_job('proxy').first].map { |instance| lab.address(instance) }
       wait_healthy
     end

@@ -34,12 +34,6 @@ mariadb/mariadb-11.8.9+ds.tar.xz:
 mariadb/pcre2-10.48.tar.gz:
   size: 2887260
   sha: sha256:ebcc25aadf2a51fa1fefa9b8bc9e7a79b3dae86870a0f1152a22e42befd46888
-rsync/popt-1.19+dfsg.tar.xz:
-  size: 353032
-  sha: sha256:4cd0cd2963d0c4078f65949599d97135c15ee6c09cf3a36a9a1b2753025bb06b
-rsync/rsync-3.5.1+ds1.tar.xz:
-  size: 1169748
-  sha: sha256:23e1a1a9586024869c424cb0554b24919f04b4f13aa81b41f652a80abf97baf1
 rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
   size: 11155376
   sha: sha256:ecc53a3c49fab5ab8c9301b3bbc8fb1dff9be6c65287add3f57a0fe8fddfea9e

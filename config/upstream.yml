@@ -97,19 +97,6 @@ mariadb/pcre2-10.48.tar.gz:
   note: "Includes the sljit JIT compiler."
   source: pcre2
   url: https://github.com/PCRE2Project/pcre2/releases/download/pcre2-%{version}/pcre2-%{version}.tar.gz
-rsync/popt-1.19+dfsg.tar.xz:
-  name: 'popt'
-  version: '1.19'
-  license: MIT
-  shipped: true
-  source: popt
-rsync/rsync-3.5.1+ds1.tar.xz:
-  name: 'rsync'
-  version: '3.5.1'
-  license: GPL-3.0-or-later
-  shipped: true
-  note: "Debian's repack, without the bundled zlib and popt."
-  source: rsync
 rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
   name: 'Rust (cargo)'
   version: '1.96.1'

@@ -180,7 +180,6 @@ RSpec.describe 'templates/', type: :rendering do
 
   it 'applies the change that each ops file is named after' do
     expect(manifest_with('single-node')['instance_groups'].first.values_at('instances', 'azs')).to eq([1, ['z1']])
-    expect(mariadb('rsync-sst')['sst_method']).to eq('rsync')
     expect(mariadb('small-footprint').select { |name, _| name.start_with?('innodb_buffer_pool') }).to eq('innodb_buffer_pool_size' => '16M')
     expect(%w[tls-optional tls-offered tls-used tls-dynamic].map { |name| mariadb(name).dig('tls', 'required') }).to eq([false, false, false, true])
     expect(mariadb('no-admin')['seeded_users']).to eq({})

@@ -15,7 +15,7 @@ RSpec.describe 'job mariadb', type: :rendering do
 
   it 'renders a my.cnf that matches the golden file with all features enabled' do
     pem = { 'ca' => 'CA', 'certificate' => 'CERT', 'private_key' => 'KEY' }
-    all = { 'tls' => { 'replication' => pem, 'server' => pem, 'required' => true }, 'sst_method' => 'mariabackup', 'binlog' => { 'enabled' => true },
+    all = { 'tls' => { 'replication' => pem, 'server' => pem, 'required' => true }, 'binlog' => { 'enabled' => true },
             'provider_options' => { 'gcs.fc_limit' => 128 }, 'additional_my_cnf' => { 'mysqld' => { 'max_allowed_packet' => '256M' } } }
     expect_golden(my_cnf(all), 'my-everything.cnf')
   end
@@ -42,19 +42,12 @@ RSpec.describe 'job mariadb', type: :rendering do
     cert.sign(keys.fetch(by, key), 'SHA256').to_pem.tap { |pem| keys[pem] = key }
   end
 
-  it 'requires stunnel for an rsync SST with replication TLS' do
-    tls = { 'tls' => { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } } }
-    needed = [{}, tls, { 'sst_method' => 'rsync' }, tls.merge('sst_method' => 'rsync')].map { |given| member(given)['sst_programs'] }
-    expect(needed).to eq([nil, nil, nil, ['stunnel']])
-  end
-
   it 'rejects a replication certificate without a common name, which would break a mariabackup SST' do
     tls = lambda do |subject|
       pem = certificate(9, subject)
       { 'tls' => { 'replication' => { 'ca' => pem, 'certificate' => pem, 'private_key' => keys[pem].to_pem } } }
     end
     expect { render_job('mariadb', properties: tls['/O=x']) }.to raise_error(/tls.replication.certificate: must have a common name/)
-    expect { render_job('mariadb', properties: tls['/O=x'].merge('sst_method' => 'rsync')) }.not_to raise_error
     expect(member(tls['/CN=x']).dig('mariadb', 'tls')).to match([include('private_key' => end_with('/replication.key'))])
   end
 

@@ -14,10 +14,9 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   mariabackup_options = { 'sst-initial-timeout' => '0', 'sst-log-archive' => '0', 'decompressor' => "#{stream} unpack" }
   sst_files = { 'ssl-mode' => 'VERIFY_CA', 'tca' => "#{pem}/replication-ca.pem", 'tcert' => "#{pem}/replication.pem", 'tkey' => "#{pem}/replication.key" }
 
-  it 'matches the golden files for a single node, for TLS, and for TLS with rsync' do
+  it 'matches the golden files for a single node and for TLS' do
     expect_golden(my_cnf(links: links(count: 1), index: 0), 'my-single-node.cnf')
     expect_golden(my_cnf({ 'tls' => tls }), 'my-tls.cnf')
-    expect_golden(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'my-tls-rsync.cnf')
   end
 
   describe 'each property' do
@@ -26,7 +25,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       'galera_port' => [14_567, 'wsrep_node_address' => '10.0.0.5:14567', 'wsrep_cluster_address' => 'gcomm://10.0.0.4:14567,10.0.0.5:14567,10.0.0.6:14567'],
       'cluster_name' => ['big', 'wsrep_cluster_name' => 'big'],
       'applier_threads' => [16, 'wsrep_slave_threads' => '16'],
-      'sst_method' => ['rsync', 'wsrep_sst_method' => 'rsync', 'wsrep_sst_auth' => nil],
       'innodb_buffer_pool_size' => ['48G', 'innodb_buffer_pool_size' => '48G'],
       'innodb_log_file_size' => ['2G', 'innodb_log_file_size' => '2G'],
       'innodb_flush_log_at_trx_commit' => [2, 'innodb_flush_log_at_trx_commit' => '2'],
@@ -86,7 +84,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       expect(provider({ 'tls' => tls })).to include('socket.ssl' => 'yes', 'socket.ssl_ca' => "#{pem}/replication-ca.pem", 'socket.ssl_cert' => "#{pem}/replication.pem",
                                                     'socket.ssl_key' => "#{pem}/replication.key")
       expect(parse_my_cnf(my_cnf({ 'tls' => tls }), 'sst')).to eq(sst_files.merge(mariabackup_options, 'encrypt' => '3'))
-      expect(parse_my_cnf(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'sst')).to eq(sst_files)
     end
 
     it 'sst_compression and sst_threads are passed to the SST script' do

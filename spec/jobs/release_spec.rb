@@ -136,10 +136,9 @@ RSpec.describe 'The release', type: :rendering do
       expect(read('packages/galera-4/packaging')).to include('"$BOSH_INSTALL_TARGET/lib/libgalera_smm.so"')
     end
 
-    it 'put the programs that SST scripts call on the PATH of mariadbd' do
-      directories = read('src/host/child_command.rs')[/SST_TOOL_PATH: .*/].scan(/"(.*?)"/).flatten
-      expect(directories).to eq(%w[/var/vcap/packages/socat/bin /var/vcap/packages/rsync/bin])
-      %w[socat rsync].each { |name| expect(read('packages', name, 'packaging')).to include(%("$BOSH_INSTALL_TARGET/bin/#{name}")) }
+    it 'put socat, which the SST script calls, on the PATH of mariadbd' do
+      expect(read('src/host/child_command.rs')[/SOCAT_DIR: .*"(.*)"/, 1]).to eq('/var/vcap/packages/socat/bin')
+      expect(read('packages/socat/packaging')).to include('"$BOSH_INSTALL_TARGET/bin/socat"')
     end
   end
 

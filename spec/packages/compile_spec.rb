@@ -8,7 +8,7 @@ require_relative '../../ci/release.d/compile'
 # that must already be fetched. The large ones take longer than all other tests together, so they are skipped unless
 # `ci/release compile` has built them.
 RSpec.describe 'Package', :packages do
-  small = %w[rust-1-linux mariadb-galera galera-backup socat rsync haproxy galera-4]
+  small = %w[rust-1-linux mariadb-galera galera-backup socat haproxy galera-4]
   large = %w[mariadb mariadb-11-8]
 
   # Returns the ELF files in a compiled package.
@@ -96,11 +96,6 @@ RSpec.describe 'Package', :packages do
       when 'socat'
         it 'supports TLS for SST' do
           expect(run(directory, name, "/var/vcap/packages/#{name}/bin/socat", '-V')).to include('define WITH_OPENSSL 1', 'socat version 1.8')
-        end
-      when 'rsync'
-        it 'includes the January 2025 security fixes for the daemon' do
-          version = run(directory, name, "/var/vcap/packages/#{name}/bin/rsync", '--version')[/version (\d+\.\d+\.\d+)/, 1]
-          expect(Gem::Version.new(version)).to be >= Gem::Version.new('3.4.0')
         end
       when 'haproxy'
         it 'is built with OpenSSL and the Prometheus exporter' do

@@ -1,27 +1,35 @@
 # shellcheck shell=bash
-# Shared by ci/test and ci/test-*: runs suites in parallel, summarizes failures and removes leftover labs.
+# Runs the checks of a test suite, summarizes failures and removes leftover labs. A check is one command, usually RSpec
+# on one file. A suite calls `add_check` and `add_specs`, then `select_checks`, and then `run_checks`.
 #
-# RSpec tags assign each example to exactly one script. The first matching line wins:
+# RSpec tags assign each example to exactly one suite. The first matching line wins:
 #
-#   :packages            ci/test-packages
-#   :s3, :azure          ci/test-integrations
-#   :mariadb_11_8        ci/test-integrations
-#   :migration           ci/test-integrations
-#   :chaos               ci/test-chaos
-#   spec/cluster         ci/test if tagged :core, otherwise ci/test --extended
+#   :packages            ci/test packages
+#   :s3, :azure          ci/test integrations
+#   :mariadb_11_8        ci/test integrations
+#   :migration           ci/test integrations
+#   :chaos               ci/test chaos
+#   spec/cluster         ci/test if tagged :gate, otherwise ci/test --extended
 #   spec/jobs            ci/test --extended if tagged :extended, otherwise ci/test
 #   spec/packages        ci/test --extended
 
-export LAB_PROFILE=debug
-# Cluster specs mostly wait, so more suites than cores can run at once. Timeouts are relaxed to match.
-export LAB_TIMEOUT_FACTOR=${LAB_TIMEOUT_FACTOR:-3}
-max_parallel=${TEST_JOBS:-7}
+source ci/setup.d/build.sh
 
-suites=()
-background_pids=()
-results=$(mktemp -d)
-export LAB_NAMES=$results/labs
-touch "$results/durations" "$results/warnings" "$LAB_NAMES"
+# Several labs share the cores, so the specs wait longer for each state. The release's own timeouts are not changed.
+export LAB_TIMEOUT_FACTOR=${LAB_TIMEOUT_FACTOR:-3}
+max_labs=${TEST_JOBS:-3}
+[[ $max_labs =~ ^[1-9][0-9]*$ ]] || { echo "ci/test: TEST_JOBS must be a positive number, not '$max_labs'" >&2; exit 2; }
+
+# The names of the checks in the order in which they start, and for each its command and the number of labs that it runs.
+checks=()
+declare -A commands lab_counts
+declare -A labs_by_pid
+# `select_checks` keeps every `part_count`th check, starting with number `part_index`.
+part_index=1 part_count=1 only_failed=false
+
+scratch=$(mktemp -d)
+export LAB_NAMES=$scratch/labs
+touch "$scratch/durations" "$scratch/warnings" "$LAB_NAMES"
 
 lab_names() { sort -u "$LAB_NAMES"; }
 
@@ -36,91 +44,112 @@ clean_up() {
   local pid lab
   for pid in $(jobs -pr); do kill_tree "$pid"; done
   for lab in $(lab_names); do ci/lab --lab "$lab" down || true; done
-  rm -rf "$results"
+  rm -rf "$scratch"
 }
 trap clean_up EXIT
 
-# Installs the given ci/setup tiers while Cargo builds the executables.
-set_up_and_build() {
-  echo '== setup and build'
-  # Incremental compilation makes a first build about 10 % slower, so use it only where its cache already exists.
-  [ -n "$(ls -A target/debug/incremental 2>/dev/null)" ] || export CARGO_INCREMENTAL=0
-  ci/setup build
-  ci/setup "$@" &
-  local setup=$!
-  # Never interrupt dpkg.
-  # There are no examples, but the option enables the same features as `cargo test`, which can then reuse this build.
-  cargo build --locked --workspace --bins --examples || { wait "$setup"; return 1; }
-  wait "$setup"
+# Sorts the spec files on stdin so that no long file starts last. File size is a good estimate of the time, except for a
+# few short files that redeploy many times or wait for long timeouts.
+slowest_first() {
+  local slow='topology|tls_migration|rolling_deploy|ca_rotation|even_partition|exhausted_resources|user_guide|bosh_hooks|forced_bootstrap|sst_interruption'
+  xargs -r stat --format '%s %n' | awk -v slow="/($slow)_spec" '{ print $1 + ($2 ~ slow ? 1000000 : 0), $2 }' | LC_ALL=C sort -rn | cut -d ' ' -f 2
 }
 
 # Prints the spec files in a directory that use any of the given tags.
 files_tagged() {
   local dir=$1 tags
   tags=$(IFS='|'; echo "${*:2}")
-  grep -rlE --include='*_spec.rb' "[ (]:($tags)\b|[ (]($tags): true" "$dir" | sort
+  grep -rlE --include='*_spec.rb' "[ (]:($tags)\b|[ (]($tags): " "$dir" | slowest_first
 }
 
-# Runs a suite in a new process. Its output is printed when it ends, so that suites do not interleave.
-spawn_suite() {
-  local name=$1
-  shift
-  suites+=("$name")
-  (
-    started=$SECONDS
-    # Not `if "$@"`, which would disable `set -e` inside a shell function.
-    set +e
-    (set -e; "$@") 3>&1 >"$results/$name.out" 2>&1
-    echo $? >"$results/$name.status"
-    cat "$results/$name.out"
-    echo "$((SECONDS - started)) s $name" >>"$results/durations"
-    echo "== $name took $((SECONDS - started)) s, and ended after $((SECONDS / 60)) min"
-  ) &
+# add_check NAME COMMAND...: adds a check that runs no lab.
+add_check() {
+  checks+=("$1")
+  commands[$1]=$(printf '%q ' "${@:2}")
+  lab_counts[$1]=0
 }
 
-busy_slots() { jobs -pr | grep -cvxFf <(printf '%s\n' none "${background_pids[@]}") || true; }
-
-# start_suite NAME COMMAND...: starts the command as soon as a slot is free.
-start_suite() {
-  while [ "$(busy_slots)" -ge "$max_parallel" ]; do wait -n || true; done
-  spawn_suite "$@"
+# add_specs PATH RSPEC_OPTION...: adds a spec file or directory as one check.
+add_specs() {
+  local name=${1#spec/}
+  name=${name%_spec.rb}
+  name=${name//\//-}
+  add_check "$name" run_rspec "$name" "$@"
+  case "$1" in
+    spec/cluster/lab_spec.rb) lab_counts[$name]=2 ;;
+    spec/cluster/*) lab_counts[$name]=1 ;;
+  esac
 }
 
-# start_background_suite NAME COMMAND...: starts the command at once, without taking a slot.
-start_background_suite() {
-  spawn_suite "$@"
-  background_pids+=("$!")
-}
-
-# Runs a program on the CPU time that the labs leave unused. With autogroup scheduling, a nice value only counts within
-# one session, and each daemon in a lab has its own. The program therefore gets a session with the lowest priority.
-at_idle_priority() {
-  setsid --wait sh -c '[ ! -e /proc/self/autogroup ] || echo 19 >/proc/self/autogroup; exec nice -n 19 "$@"' sh "$@"
-}
-
-# Runs a CPU-bound command at low priority, so that it does not cause timeouts in the labs.
-low_priority() {
-  renice -n 10 $BASHPID >/dev/null
-  "$@"
-}
-
-# run_rspec NAME ARGUMENT...: for use with start_suite. Each failure is also reported at once, in one line.
+# run_rspec NAME ARGUMENT...: each failure is also reported at once, in one line.
 run_rspec() {
   rspec "${@:2}" --format documentation --format json --out "$results/$1.json" --format failures --out >(cat >&3)
 }
 
-# start_specs PATH RSPEC_OPTION...: starts a spec file or directory as one suite.
-start_specs() {
-  local name=${1#spec/} priority=(low_priority)
-  name=${name%_spec.rb}
-  name=${name//\//-}
-  # A second run of the same path waits for the first, because both use the same lab names.
-  if [[ " ${suites[*]} " == *" $name "* ]]; then
-    while [ ! -e "$results/$name.status" ] && [ -n "$(jobs -pr)" ]; do sleep 1; done
-    name+=-2
+has_passed() { [ "$(cat "$results/$1.status" 2>/dev/null)" = 0 ]; }
+
+# select_checks SUITE: drops the checks of other parts, and with `only_failed` those that have passed. Forgets the
+# earlier results of the rest, so that a check counts as failed if the run is interrupted before the check ends.
+select_checks() {
+  local index name selected=()
+  results=$PWD/target/test-results/$1
+  mkdir -p "$results"
+  for index in "${!checks[@]}"; do
+    name=${checks[index]}
+    [ $((index % part_count + 1)) = "$part_index" ] || continue
+    if $only_failed && has_passed "$name"; then continue; fi
+    rm -f "$results/$name".{status,out,json}
+    selected+=("$name")
+  done
+  if [ "${#selected[@]}" = 0 ]; then
+    $only_failed || { echo 'FAILED: no checks were selected' >&2; exit 1; }
+    echo 'Nothing to rerun: every check passed when it last ran.'
+    exit 0
   fi
-  [[ $1 != spec/cluster/* ]] || priority=()
-  start_suite "$name" "${priority[@]}" run_rspec "$name" "$@"
+  checks=("${selected[@]}")
+}
+
+# Runs a check in a new process. Its output is printed when it ends, so that checks do not interleave.
+start_check() {
+  local name=$1
+  (
+    started=$SECONDS
+    # Not `if eval`, which would disable `set -e` inside a shell function.
+    set +e
+    (set -e; eval "${commands[$name]}") 3>&1 >"$results/$name.out" 2>&1
+    echo $? >"$results/$name.status"
+    cat "$results/$name.out"
+    echo "$((SECONDS - started)) s $name" >>"$scratch/durations"
+    echo "== $name took $((SECONDS - started)) s, and ended after $((SECONDS / 60)) min"
+  ) &
+  labs_by_pid[$!]=${lab_counts[$name]}
+}
+
+has_room_for() {
+  local pid running=0
+  for pid in "${!labs_by_pid[@]}"; do
+    if kill -0 "$pid" 2>/dev/null; then running=$((running + labs_by_pid[$pid])); else unset "labs_by_pid[$pid]"; fi
+  done
+  [ "$running" = 0 ] || [ $((running + ${lab_counts[$1]})) -le "$max_labs" ]
+}
+
+# Runs the selected checks and prints a summary. Exits with 1 if a check failed or leaked a lab.
+#
+# The labs start only after the other checks have ended. Those keep every core busy, and a starved member looks dead to
+# its peers.
+run_checks() {
+  local name
+  for name in "${checks[@]}"; do
+    [ "${lab_counts[$name]}" != 0 ] || start_check "$name"
+  done
+  wait
+  for name in "${checks[@]}"; do
+    [ "${lab_counts[$name]}" != 0 ] || continue
+    until has_room_for "$name"; do sleep 0.5; done
+    start_check "$name"
+  done
+  wait
+  summarize
 }
 
 # warn_on_failure MESSAGE COMMAND...: runs the command and returns its status. If it fails, the final summary shows the
@@ -129,35 +158,28 @@ warn_on_failure() {
   local output status=0
   output=$("${@:2}" 2>&1) || status=$?
   echo "$output"
-  [ "$status" = 0 ] || printf 'WARNING: %s\n%s\n' "$1" "$output" >>"$results/warnings"
+  [ "$status" = 0 ] || printf 'WARNING: %s\n%s\n' "$1" "$output" >>"$scratch/warnings"
   return "$status"
 }
 
-# A vanished archive is only a warning, because it depends on the date and not on the commit under test.
-check_pins() {
-  warn_on_failure 'ci/release may fail in a fresh clone, because the check of the pinned source archives failed.' \
-    timeout --verbose 300 ci/blobs --check || true
-}
-
-start_pin_check() { start_suite pins low_priority check_pins; }
-
 print_warnings() {
-  [ -s "$results/warnings" ] || return 0
+  [ -s "$scratch/warnings" ] || return 0
   local rule
   rule=$(printf '!%.0s' {1..100})
-  printf '%s\n' "$rule" "$(cat "$results/warnings")" "$rule"
+  printf '%s\n' "$rule" "$(cat "$scratch/warnings")" "$rule"
 }
 
 print_slowest() {
-  echo '== slowest suites'
-  sort -rn "$results/durations" | awk 'NR <= 8'
-  compgen -G "$results/*.json" >/dev/null || return 0
+  local name
+  echo '== slowest checks'
+  sort -rn "$scratch/durations" | awk 'NR <= 8'
   echo '== slowest examples'
-  jq -r '.examples[] | "\(.run_time | round) s \(.file_path):\(.line_number) \(.full_description)"' "$results"/*.json |
-    sort -rn | awk 'NR <= 12' | cut -c1-160
+  for name in "${checks[@]}"; do
+    [ ! -s "$results/$name.json" ] || jq -r '.examples[] | "\(.run_time | round) s \(.file_path):\(.line_number) \(.full_description)"' "$results/$name.json"
+  done | sort -rn | awk 'NR <= 12' | cut -c1-160
 }
 
-# Repeats the failures of the named suites. The short form comes last, because CI systems may keep only the end of a log.
+# Repeats the failures of the named checks. The short form comes last, because CI systems may keep only the end of a log.
 print_failures() {
   local name
   for name in "$@"; do
@@ -174,16 +196,11 @@ print_failures() {
   done
 }
 
-# Waits for all suites, prints a summary, and exits with 1 if a suite failed or leaked a lab.
-finish() {
-  wait
+summarize() {
   print_slowest || true
   print_warnings
   local name lab failed=() status=0 note=
-  [ "${#suites[@]}" -gt 0 ] || { echo "FAILED: no tests were selected" >&2; exit 1; }
-  for name in "${suites[@]}"; do
-    [ "$(cat "$results/$name.status" 2>/dev/null)" = 0 ] || failed+=("$name")
-  done
+  for name in "${checks[@]}"; do has_passed "$name" || failed+=("$name"); done
   if [ "${#failed[@]}" -gt 0 ]; then
     print_failures "${failed[@]}" >&2 || true
     status=1
@@ -195,6 +212,6 @@ finish() {
     fi
   done
   [ "$status" = 0 ] || exit 1
-  [ ! -s "$results/warnings" ] || note=' See the WARNING above.'
-  echo "All tests passed in $((SECONDS / 60)) min $((SECONDS % 60)) s.$note"
+  [ ! -s "$scratch/warnings" ] || note=' See the WARNING above.'
+  echo "All ${#checks[@]} checks passed in $((SECONDS / 60)) min $((SECONDS % 60)) s.$note"
 }

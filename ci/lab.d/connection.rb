@@ -13,11 +13,12 @@ class Lab
     # setns(2) affects only the calling thread.
     SETNS = Fiddle::Function.new(Fiddle::Handle::DEFAULT['setns'], [Fiddle::TYPE_INT, Fiddle::TYPE_INT], Fiddle::TYPE_INT)
 
-    # `timeout` is the read and write timeout in seconds. After a timeout the connection is unusable.
+    # `timeout` is the read and write timeout in seconds. After a timeout the connection is unusable. The connection
+    # uses TLS if the manifest requires it.
     def initialize(lab, address, user:, password:, timeout:, port: 3306, connect_timeout: 4)
       @client = Connection.in_namespace("/run/netns/#{lab.client_namespace}") do
         Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: connect_timeout,
-                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false)
+                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false, sslca: lab.client_ca)
       end
     rescue Mysql2::Error => e
       raise Lost, summarize(e)

@@ -25,6 +25,7 @@ class Lab
       @instances = plan_instances(recreate && create_swap_delete? ? @lab.instances : move)
       # A template error fails the deploy before any VM is touched.
       rendered = instances.to_h { |i| [i['name'], render(i)] }
+      @lab.publish_client_ca(client_ca)
       obsolete = @lab.vms.reject { |vm| rendered.key?(vm.name) }.group_by { |vm| vm.instance['group'] }
       obsolete.except(*group_names).each_value { |vms| delete_instances(vms, reason: :scale_in) }
       created = create_vms
@@ -127,6 +128,13 @@ class Lab
     def group_names = @manifest.groups.map { |group| group['name'] }
     def in_update_order(group) = Placement.in_update_order(instances.select { |i| i['group'] == group })
     def create_swap_delete? = @manifest.update['vm_strategy'] == 'create-swap-delete'
+
+    # The CA of the members' SQL certificates, if they refuse clients without TLS.
+    def client_ca
+      job = @manifest.groups.flat_map { |group| group['jobs'] }.find { |it| it['name'] == 'mariadb' } or return
+      tls = properties(job)['tls']
+      tls.dig('server', 'ca') if tls&.dig('required')
+    end
 
     # `--nodes` sets the size of the group that runs mariadb. Other groups keep the size in the manifest.
     def plan_instances(move)

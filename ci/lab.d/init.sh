@@ -2,7 +2,7 @@
 # PID 1 of a lab VM. Sets up a stemcell's mounts, starts monit if the agent has configured it, and reaps orphans. When
 # this process dies, the kernel kills every other process in the VM.
 set -eu
-root=$1 name=$2
+root=$1 name=$2 disk_options=$3
 hostname "$name"
 mkdir -p /var/vcap
 mount --bind "$root/vcap" /var/vcap
@@ -15,9 +15,9 @@ for dir in /usr/local/bin /etc/profile.d; do
   install -d -m 0755 "$root/rootfs$dir"
   mount --bind "$root/rootfs$dir" "$dir"
 done
-# The persistent disk is a directory, or an ext4 image that tests can fill, corrupt or freeze.
+# The persistent disk is an ext4 image that tests can fill, corrupt, freeze or cut off from power, or else a directory.
 if [ -f "$root/disk.img" ]; then
-  mount -o loop,errors=remount-ro "$root/disk.img" /var/vcap/store
+  mount -o "$disk_options" "$root/disk.img" /var/vcap/store
 else
   mount --bind "$root/vcap/store" /var/vcap/store
 fi

@@ -3,6 +3,7 @@
 require 'fileutils'
 require 'json'
 require 'securerandom'
+require 'yaml'
 require_relative 'bosh_agent'
 require_relative 'dns'
 require_relative 'network'
@@ -18,6 +19,8 @@ class Lab
   HOME = ENV.fetch('LAB_HOME', '/var/tmp/mariadb-galera-lab')
   # Network number of the client namespace. VMs are numbered from 0.
   CLIENT_HOST = 200
+  # Default size of a member's disk image. The image is sparse.
+  DISK_MIB = 2048
   SOCKET = '/var/vcap/sys/run/mariadb/mysqld.sock'
   # By default, the client negotiates TLS even on a Unix socket, which takes six times the CPU time of the rest of a call.
   SOCKET_CLIENT = %W[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=#{SOCKET}
@@ -44,7 +47,9 @@ class Lab
 
   # --- director: deployments -------------------------------------------------------------------------
 
-  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true, series: Series.chosen.name)
+  # `disk` is the size of each member's disk image in MiB. With `disk: nil`, the persistent disks are directories on the
+  # host, which have the host's speed and free space, but lose no unsynced write in `power_off`.
+  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: DISK_MIB, deploy: true, series: Series.chosen.name)
     raise Error, "lab #{name} already exists; remove it with `ci/lab down`" if File.exist?(state_file)
     # Lets the test runner remove this lab even if the spec is killed.
     File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
@@ -58,7 +63,7 @@ class Lab
   # address, as after a change of `static_ips` or of the network. `disk: MIB` migrates each member's disk image to that size.
   # `skip_drain` applies to the instances that are updated.
   def deploy(start: true, force: false, first: nil, recreate: false, move: [], skip_drain: false, **changes)
-    raise Error, 'cannot resize the disks: the lab was created without --disk' if changes[:disk] && !state['disk']
+    raise Error, 'cannot resize the disks: the lab was created without disk images' if changes[:disk] && !state['disk']
     save(state.merge(changes.transform_keys(&:to_s)))
     director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name }, skip_drain: skip_drain)
   end
@@ -73,6 +78,12 @@ class Lab
   def properties = state['properties']
   def ops = state['ops']
   def series = Series.named(state['series'])
+
+  # Returns a generated variable of the manifest, or nil if the manifest has none of that name.
+  def variable(name) = YAML.load_file(File.join(dir, 'variables.yml'))[name]
+
+  # Returns the path of the CA certificate for SQL clients, or nil if the members also accept plaintext.
+  def client_ca = File.join(dir, 'client-ca.pem').then { |file| file if File.exist?(file) }
 
   # Like `bosh delete-deployment`: drains all instances in parallel. The lab itself remains until `down`.
   def delete = director.delete_instances(vms, reason: :delete)
@@ -165,6 +176,15 @@ class Lab
   # Runs SQL as the local administrator over the socket. The output has tab-separated columns.
   def sql(instance, statement, limit: 30) = vm(instance).exec(*SOCKET_CLIENT, "--execute=#{statement}", limit: limit)
 
+  # Runs SQL like an application of the default manifest: as `admin`, through the proxies' DNS name, with a verified certificate.
+  def sql_through_proxies(statement)
+    password = variable('admin_password') or raise Error, 'the manifest has no admin user'
+    client = %w[mariadb --no-defaults --host=sql.mariadb-galera.internal --user=admin --connect-timeout=5 --batch --skip-column-names
+                --ssl-ca=/var/vcap/jobs/mariadb/config/tls/server-ca.pem --ssl-verify-server-cert]
+    from = members.find { |member| vm(member).up? } or raise Error, 'every member is powered off'
+    exec(from, *client, "--execute=#{statement}", env: { 'MYSQL_PWD' => password }, limit: 30)
+  end
+
   # Like `sql`, but stays connected until `close_clients`. Use it for polling.
   def persistent_client(instance)
     vm = vm(instance)
@@ -243,6 +263,9 @@ class Lab
   # --- for the director ------------------------------------------------------------------------------
 
   def dns = Dns.new(dir, @network)
+
+  # Sets the certificate behind `client_ca`, or removes it if `pem` is nil.
+  def publish_client_ca(pem) = File.join(dir, 'client-ca.pem').then { |file| pem ? File.write(file, pem) : FileUtils.rm_f(file) }
 
   # Replaces the saved instances with the block's result.
   def change_instances = @state_mutex.synchronize { save(state.merge('instances' => yield(state['instances']))) }

@@ -16,8 +16,8 @@ class Lab
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
     COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
     # Debian's versions of these differ from the release's. `ci/test packages` compiles them.
-    PREFER_COMPILED = %w[galera-4 haproxy rsync socat].freeze
-    # socat and rsync are found by PATH.
+    PREFER_COMPILED = %w[galera-4 haproxy socat].freeze
+    # socat is found by PATH.
     DEBIAN = { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
                'haproxy' => { 'bin/haproxy' => '/usr/sbin/haproxy' } }.freeze
 
@@ -52,7 +52,7 @@ class Lab
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
       raise Error, "MariaDB #{series.name} is not installed: run `ci/setup demo mariadb-11.8`" unless names.include?(series.package)
       install_mariadb_galera unless compiled.include?('mariadb-galera')
-      # Optional, because ci/demo does not build it.
+      # Optional, because most benchmarks do not build it.
       install_executable('galera-backup') if !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
     end
 

@@ -15,6 +15,8 @@ class Lab
     # The open-file limit is a stemcell's. monit closes every descriptor up to the limit each time it starts a program.
     OPEN_FILES = 1024
     SPAWN_OPTIONS = { unsetenv_others: true, rlimit_nofile: [OPEN_FILES, Process.getrlimit(:NOFILE).last] }.freeze
+    # By default, ext4 flushes a file that is renamed over another, which would hide a missing fsync. XFS does not.
+    MOUNT_OPTIONS = 'loop,errors=remount-ro,noauto_da_alloc'
 
     attr_reader :instance, :root
 
@@ -33,7 +35,7 @@ class Lab
       @network.attach(instance['number'])
       @network.set_link(instance['number'], true)
       command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount', '--uts',
-                 '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-')]
+                 '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-'), MOUNT_OPTIONS]
       outer = Process.spawn({ 'PATH' => PATH }, *command, in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'], pgroup: true, **SPAWN_OPTIONS)
       Process.detach(outer)
       pid = Lab.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
@@ -51,8 +53,7 @@ class Lab
         Process.kill('KILL', pid.to_i)
       end
       Lab.wait("#{name} to power off", 15) { !up? }
-      # Mounting the image before its loop device is released would reuse the shut-down file system.
-      Lab.wait("the disk of #{name} to be released", 15) { !File.exist?(disk) || Open3.capture2e('losetup', '-j', disk).first.empty? }
+      wait_disk_released
     end
 
     def up? = !init_pid.nil?
@@ -75,6 +76,32 @@ class Lab
     def path(inside)
       pid = init_pid or raise Error, "#{name} is powered off"
       File.join("/proc/#{pid}/root", inside)
+    end
+
+    # Returns the host path of a rendered file of an installed job.
+    def job_file(job, file) = vcap(File.readlink(vcap('jobs', job)).delete_prefix('/var/vcap/'), file)
+
+    # Returns the host path of a file on the persistent disk of a running VM.
+    def store(*parts) = path(File.join('/var/vcap/store', *parts))
+
+    # Yields the host path of the persistent disk's root, also while the VM is off, and returns the block's result.
+    def with_disk
+      return yield store if up?
+      return yield vcap('store') unless File.exist?(disk)
+      # The mount has its own namespace, which ends with the shell. It cannot outlive this process or leak into a VM that boots.
+      script = 'mount -o loop "$0" "$1"; echo mounted; read -r _ || umount "$1"'
+      result = IO.popen(['unshare', '--mount', 'sh', '-ec', script, disk, vcap('store')], 'r+') do |shell|
+        raise Error, "cannot mount the disk of #{name}" unless shell.gets
+        yield File.join("/proc/#{shell.pid}/root", vcap('store'))
+      end
+      wait_disk_released
+      result
+    end
+
+    # Mounts the persistent disk image again, after a spec has unmounted it.
+    def mount_disk
+      mounted = exec('mount', '-o', MOUNT_OPTIONS, disk, '/var/vcap/store')
+      raise Error, "#{name}: cannot mount the persistent disk: #{mounted}" unless mounted.ok?
     end
 
     # Replaces this process with the command, which inherits the terminal.
@@ -140,7 +167,7 @@ class Lab
         target=/var/vcap/store_migration_target
         mkdir -p $target
         mount -o remount,ro /var/vcap/store
-        mount -o loop,errors=remount-ro "$0" $target
+        mount -o #{MOUNT_OPTIONS} "$0" $target
         tar -C /var/vcap/store --xattrs --sparse -cf - . | tar -C $target --xattrs -xpf -
         umount /var/vcap/store
         mount --move $target /var/vcap/store
@@ -173,6 +200,11 @@ class Lab
       end
     rescue Errno::EIO
       # The file system has already been aborted and accepts no more writes.
+    end
+
+    # Mounting the image before its loop device is released would reuse the old file system, which may be shut down.
+    def wait_disk_released
+      Lab.wait("the disk of #{name} to be released", 15) { !File.exist?(disk) || Open3.capture2e('losetup', '-j', disk).first.empty? }
     end
 
     def parent(pid) = File.read("/proc/#{pid}/stat").rpartition(')').last.split[1]

@@ -73,7 +73,9 @@ class Lab
     end
 
     def wait_running(limit: 180)
-      Lab.wait("#{@vm.name}: all processes to be running (#{process_states})", limit, pause: 0.2) { running? }
+      Lab.wait("#{@vm.name}: all processes to be running", limit, pause: 0.2) { running? }
+    rescue Error => e
+      raise e.exception("#{e.message} (#{process_states})")
     end
 
     def running? = process_states.values == ['running'] * services.size

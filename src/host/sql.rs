@@ -445,11 +445,7 @@ mod tests {
         assert!(started_at.elapsed() < 2 * CONNECT_TIMEOUT, "{:?}", started_at.elapsed());
         let started_at = Instant::now();
         assert_eq!(probe_server(&path, "x").0, SqlProbe::TimedOut);
-        assert!(
-            started_at.elapsed() < Duration::from_secs(1),
-            "must fail fast while a connect hangs: {:?}",
-            started_at.elapsed()
-        );
+        assert!(started_at.elapsed() < CONNECT_TIMEOUT, "must not wait for a second connect while the first hangs");
         // Once the server is gone, the hung connect ends and probes reach the socket again.
         drop(listener);
         while probe_server(&path, "x").0 == SqlProbe::TimedOut {

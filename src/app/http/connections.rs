@@ -240,7 +240,6 @@ async fn serve_connection(
 mod tests {
     use std::io::{Read, Write};
     use std::net::{SocketAddr, TcpStream};
-    use std::time::Instant;
 
     use axum::routing::get;
 
@@ -260,9 +259,10 @@ mod tests {
         address
     }
 
+    /// Fails if the answer takes so long that the server's own timeouts could have freed a slot.
     fn get_root(address: SocketAddr) -> std::io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
-        stream.set_read_timeout(Some(Duration::from_secs(2)))?;
+        let mut stream = TcpStream::connect_timeout(&address, HEADER_TIMEOUT)?;
+        stream.set_read_timeout(Some(HEADER_TIMEOUT))?;
         stream.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")?;
         let mut text = String::new();
         stream.read_to_string(&mut text)?;
@@ -292,10 +292,12 @@ mod tests {
     #[test]
     fn idle_clients_do_not_delay_others() {
         let address = spawn_server();
-        let _silent: Vec<_> = (0..2 * MAX_CONNECTIONS).map(|_| TcpStream::connect(address).unwrap()).collect();
-        let started_at = Instant::now();
+        let silent: Vec<_> = (0..2 * MAX_CONNECTIONS).map(|_| TcpStream::connect(address).unwrap()).collect();
         assert!(get_root(address).unwrap().ends_with("synced"));
-        assert!(started_at.elapsed() < Duration::from_secs(2), "{:?}", started_at.elapsed());
+        // The answer came before the idle clients timed out: the newest one is still connected.
+        let newest = silent.last().unwrap();
+        newest.set_nonblocking(true).unwrap();
+        assert_eq!(newest.peek(&mut [0]).unwrap_err().kind(), ErrorKind::WouldBlock);
     }
 
     // Covers: C2

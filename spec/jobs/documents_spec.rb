@@ -105,15 +105,30 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     end
   end
 
-  it 'use only documented requirement tags, and cover every requirement' do
-    known = read('docs/development/requirements.md').scan(/^\| ([A-Z]\d+) \|/).flatten
+  def requirements = read('docs/development/requirements.md').scan(/^\| ([A-Z]\d+) \|/).flatten
+
+  # Returns the part of a Rust file that only `cargo test` compiles.
+  def rust_test_code(path)
+    crate_root = File.join(*path.split('/').first(2), 'lib.rs')
+    is_test_crate = File.exist?(File.join(RELEASE_DIR, crate_root)) && read(crate_root).match?(/^#!\[cfg\(test\)\]$/)
+    return read(path) if is_test_crate || path.match?(%r{/tests/|[/_]tests\.rs\z})
+    read(path).scan(/^#\[cfg\(test\)\]\n(?:pub\S* )?mod \w+ \{$.*?^\}$/m).join("\n")
+  end
+
+  it 'cover every requirement, and nothing else, in the `Covers:` comments of tests' do
+    tests = sources.map { |path| rust_test_code(path) } + Dir.glob('spec/**/*.rb', base: RELEASE_DIR).map { |path| read(path) }
+    covered = tests.flat_map { |text| text.scan(%r{^ *(?:#|//) Covers: (.*)}).flatten }.flat_map { |tags| tags.split(', ') }
+    expect(covered.uniq).to match_array(requirements)
+  end
+
+  it 'use only documented requirement tags' do
+    known = requirements
     tests = sources + Dir.glob('spec/**/*_spec.rb', base: RELEASE_DIR)
     used = tests.reject { |path| path.include?('fixtures') }.to_h do |path|
       text = read(path)
       [path, text.scan(/(?<![\w%])[ABCDGHKQRST]\d{1,2}(?=[,:) ]|$)/) + text.scan(/\bfn ((?:[a-z]\d+_)+)/).flatten.flat_map { |codes| codes.upcase.split('_') }]
     end
     expect(used.transform_values { |codes| codes.uniq - known }.reject { |_, codes| codes.empty? }).to eq({})
-    expect(known - used.values.flatten).to eq([])
   end
 
   it 'name only repository files that exist' do
@@ -127,6 +142,11 @@ RSpec.describe 'References in documents and messages', type: :rendering do
       files.flatten.grep_v(%r{/(?!README|SUMMARY)[A-Z]{3}}).reject { |file| File.exist?(File.join(RELEASE_DIR, file)) }.map { |file| "#{source}: #{file}" }
     end
     expect(missing).to eq([])
+  end
+
+  it 'leave only the commands that a contributor types at the top of ci/' do
+    commands = %w[bench chaos demo lab release setup test]
+    expect(Dir.children(File.join(RELEASE_DIR, 'ci')) - commands.map { |name| "#{name}.d" }).to match_array([*commands, 'pipeline.yml'])
   end
 
   it 'list every ops file' do

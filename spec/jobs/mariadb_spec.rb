@@ -20,6 +20,11 @@ RSpec.describe 'job mariadb', type: :rendering do
     expect_golden(my_cnf(all), 'my-everything.cnf')
   end
 
+  # Covers: Q15
+  it "waits for a peer for longer than Galera's inactive timeout of 15 s by default" do
+    expect(member['timeouts'].values_at('drain_unhealthy_peer', 'pc_recovery').map { |timeout| Integer(timeout.delete_suffix('s')) }).to all(be > 15)
+  end
+
   it 'finds its own instance by ID, also if the addresses are DNS names' do
     named = links
     named['mariadb']['instances'].each { |i| i['address'] = "q-#{i['index']}.bosh" }

@@ -249,6 +249,7 @@ mod tests {
     use crate::fixtures::synced_wsrep_status;
     use crate::table_test::check_all_rows;
 
+    // Covers: S22
     #[test]
     fn synced_status_is_parsed() {
         let wsrep = synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42);

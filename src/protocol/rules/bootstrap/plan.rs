@@ -216,7 +216,7 @@ mod tests {
         }
     }
 
-    // Covers: S1, S3, S5, S9, S11, S17, H6, H11, T1, U9
+    // Covers: S1, S3, S5, S9, S11, S17, H6, H11, T1
     #[test]
     fn plan_chooses_cheapest_safe_way_to_a_primary_component() {
         let three = |n| primary_member(n, 9, &[0, 1, 2]);

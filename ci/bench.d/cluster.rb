@@ -5,7 +5,7 @@ require_relative '../lab.d/log_tail'
 require_relative 'samples'
 
 module Bench
-  # A cluster with proxies, in one of the configurations that the benchmarks compare.
+  # A cluster from the default manifest (TLS, DNS names, two proxies), in one of the configurations that the benchmarks compare.
   class Cluster
     # The network profile of each column. The baseline has Galera's default timers and no immediate eviction.
     PROFILES = { 'baseline' => 'wan', 'lan' => 'lan', 'fast' => 'fast' }.freeze
@@ -18,9 +18,9 @@ module Bench
     def self.deploy(lab, column, members: 3)
       lab.down
       user = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => CREDENTIALS[:password] }
-      lab.up(nodes: members, ops: Lab::OpsFiles.minimal(proxy: true),
+      lab.up(nodes: members, ops: Lab::OpsFiles.default,
              properties: { 'mariadb.network_profile' => PROFILES.fetch(column), 'mariadb.seeded_databases' => ['ledger'],
-                           'mariadb.seeded_users' => { CREDENTIALS[:user] => user } })
+                           "mariadb.seeded_users.#{CREDENTIALS[:user]}" => user })
       cluster = new(lab, column)
       cluster.wait_until_settled
       cluster.sql(Lab::LedgerWriter::CREATE_TABLE)
@@ -38,10 +38,10 @@ module Bench
       result.ok? ? result.out : raise(Lab::Error, "#{on}: #{statement}: #{result}")
     end
 
-    # Yields a LedgerWriter that writes through the proxy. Raises Lab::Error if an acknowledged write is lost.
+    # Yields a LedgerWriter that writes through the proxies. Raises Lab::Error if an acknowledged write is lost.
     def with_client
       ledger = []
-      client = Lab::LedgerWriter.new(lab, PROXY, ledger: ledger, **CREDENTIALS)
+      client = Lab::LedgerWriter.new(lab, lab.instances_with_job('proxy'), ledger: ledger, **CREDENTIALS)
       result = yield client.start
       client.stop
       verify_ledger(ledger)

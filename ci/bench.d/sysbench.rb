@@ -3,15 +3,19 @@
 require_relative 'cluster'
 
 module Bench
-  # Runs sysbench's oltp_read_write from the lab's client namespace.
+  # Runs sysbench's oltp_read_write over TLS from the lab's client namespace.
   class Sysbench
     ROWS = 10_000
     THREADS = 4
     RESTART_DELAY = 0.1
 
-    def initialize(cluster) = @lab = cluster.lab
+    def initialize(cluster) = (@lab, @tls_dir = cluster.lab, File.join(cluster.lab.dir, 'sysbench'))
 
-    def prepare = tap { Lab.run!(*command(Cluster::PROXY), '--auto-inc=off', 'prepare') }
+    def prepare
+      write_tls_files
+      Lab.run!(*command(Cluster::PROXY), '--auto-inc=off', 'prepare')
+      self
+    end
 
     # Returns unthrottled transactions per second against a proxy or member.
     def measure_throughput(instance, seconds)
@@ -32,6 +36,16 @@ module Bench
 
     private
 
+    # sysbench 1.0 reads these three names from its working directory, and needs a client certificate even though the
+    # server does not. The agents' client certificate has the server's CA.
+    def write_tls_files
+      FileUtils.mkdir_p(@tls_dir)
+      client = @lab.variable('galera_agent_client')
+      { 'cacert.pem' => 'ca', 'client-cert.pem' => 'certificate', 'client-key.pem' => 'private_key' }.each do |file, part|
+        File.write(File.join(@tls_dir, file), client.fetch(part), perm: 0o600)
+      end
+    end
+
     def run_until_disconnected(rate)
       IO.popen([*command(Cluster::PROXY), '--time=0', "--rate=#{rate}", '--report-interval=1', 'run'], err: %i[child out]) do |output|
         output.each_line do |line|
@@ -44,7 +58,8 @@ module Bench
     end
 
     def command(instance)
-      %W[ip netns exec #{@lab.client_namespace} stdbuf -oL sysbench oltp_read_write --mysql-host=#{@lab.address(instance)} --mysql-db=ledger
+      %W[ip netns exec #{@lab.client_namespace} env --chdir=#{@tls_dir} stdbuf -oL sysbench oltp_read_write
+         --mysql-ssl=on --mysql-host=#{@lab.address(instance)} --mysql-db=ledger
          --mysql-user=#{Cluster::CREDENTIALS[:user]} --mysql-password=#{Cluster::CREDENTIALS[:password]}
          --table-size=#{ROWS} --threads=#{THREADS} --rand-type=uniform]
     end

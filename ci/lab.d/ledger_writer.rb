@@ -29,9 +29,10 @@ class Lab
     WRITE_INTERVAL = 0.01
     CREATE_TABLE = 'CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
 
-    # `persistent: false` opens a new connection for each write.
-    def initialize(lab, instance, user:, password:, ledger:, port: 3306, persistent: true)
-      @lab, @instance, @ledger, @persistent = lab, instance, ledger, persistent
+    # `persistent: false` opens a new connection for each write. With several `instances`, each new connection goes to the
+    # next one, as with a DNS name that has several addresses.
+    def initialize(lab, instances, user:, password:, ledger:, port: 3306, persistent: true)
+      @lab, @instances, @ledger, @persistent = lab, Array(instances), ledger, persistent
       @options = { port: port, user: user, password: password, timeout: WRITE_TIMEOUT }
       # A client that reconnects for every write runs into every stall of the host, so it gets the full timeout.
       @options[:connect_timeout] = WRITE_TIMEOUT unless persistent
@@ -39,7 +40,7 @@ class Lab
     end
 
     def start
-      @address = @lab.address(@instance)
+      @addresses = @instances.map { |instance| @lab.address(instance) }
       @thread = Thread.new { write_one until @stopping }
       wait_for_writes
       self
@@ -68,13 +69,13 @@ class Lab
     # Waits for four more acknowledged writes.
     def wait_for_writes(limit = 60)
       from = @acknowledged.size
-      Lab.wait("writes through #{@instance} to be acknowledged (#{@errors.last})", limit) { @acknowledged.size > from + 3 }
+      Lab.wait("writes through #{@instances.join(' or ')} to be acknowledged (#{@errors.last})", limit) { @acknowledged.size > from + 3 }
     end
 
     private
 
     def write_one
-      @connection ||= Connection.new(@lab, @address, **@options)
+      @connection ||= Connection.new(@lab, @addresses.rotate!.last, **@options)
       note = "#{@id} #{@number += 1}"
       by, = @connection.query("INSERT INTO ledger.entries VALUES ('#{note}')", 'SELECT @@wsrep_node_name').first
       @ledger << note

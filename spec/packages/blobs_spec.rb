@@ -168,7 +168,10 @@ RSpec.describe 'ci/release blobs' do
   end
 
   describe 'the check in ci/test' do
-    def summary(suite = 'true', **options) = run("source ci/test.d/runner.sh; start_pin_check; start_suite other #{suite}; finish", **options)[/^== slowest suites.*/m]
+    def summary(other = 'true', **options)
+      checks = "#{read('ci/test')[/^check_pins\(\).*?^\}/m]}; add_check pins check_pins; add_check other #{other}"
+      run("source ci/test.d/runner.sh; #{checks}; select_checks gate; run_checks", **options)[/^== slowest checks.*/m]
+    end
 
     it 'is quiet while each archive has one origin left' do
       server.publish('haproxy 3.0.1-1+deb13u1' => { 'haproxy_3.0.1-1+deb13u1.debian.tar.xz' => 'patches 3.0.1-1+deb13u1' })
@@ -178,7 +181,7 @@ RSpec.describe 'ci/release blobs' do
     it 'warns in the final summary about a vanished archive, even if blobs/ has a copy' do
       run('ci/release blobs')
       publish('3.0.1-2')
-      expect(summary).to include('WARNING', "ci/release blobs --update #{patches}\n").and match(/^All tests passed .*WARNING.*\n\z/)
+      expect(summary).to include('WARNING', "ci/release blobs --update #{patches}\n").and match(/^All 2 checks passed .*WARNING.*\n\z/)
       expect(summary('false', exit_code: 1)).to include('WARNING', 'FAILED: other')
     end
   end

@@ -102,7 +102,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.stop(1)
     write(0, 'during a join')
     component = -> { JSON.parse(http(arbitrator, '/v1/arbitrator', from: 0).last)['component'] }
-    with_program_wrapper(1, 'wsrep_sst_rsync', 'until [ -e /tmp/continue ]; do sleep 0.2; done') do
+    with_program_held([1], 'wsrep_sst_mariabackup') do
       lab.start(1, await: false)
       wait('the joiner to be in the view') { wsrep(0, 'cluster_size') == '3' && component.call['voter_count'] == 3 }
       before = log(arbitrator, 'arbitrator/garbd.log').size
@@ -110,8 +110,6 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
       views = wait('a view without mysql/0') { log(arbitrator, 'arbitrator/garbd.log')[before..].scan(/New COMPONENT: primary = (\w+).*memb_num = [12]/).first }
       expect(views).to eq(['no'])
       wait('mariadbd to exit') { lab.mariadbd(0).nil? && supervisor(0).nil? }
-    ensure
-      lab.exec(1, 'touch', '/tmp/continue')
     end
     start_all_and_wait
     expect_nothing_lost(lab.members)

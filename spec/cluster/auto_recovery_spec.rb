@@ -4,7 +4,7 @@ require_relative 'support/interrupted_ist'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'automatic recovery', type: :cluster do
-  ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::DEFAULT)
 
   # A power loss before the SST is flushed leaves that member without a position.
   before { wait_sst_flushed }
@@ -39,7 +39,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
   it_behaves_like 'an interrupted IST'
 
   describe 'by PC recovery, without a new epoch' do
-    it 'recovers when all members are killed at once' do
+    it 'recovers when all members are killed at once', :gate do
       before = epoch_history(0)
       write(1, 'before all were killed')
       # Wait until all have applied the write: a member that crashes in its DDL has no position and cannot do PC recovery.
@@ -53,17 +53,17 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: K1, K2, K12, K13, K17, K14
-    it 'recovers from stale views: members partitioned one by one, all killed, network healed (seed 000)', :core do
+    it 'recovers from stale views: members partitioned one by one, all killed, network healed (seed 000)', :gate do
       isolate_and_wait(2)
       write(0, 'while mysql/2 was cut off')
       lab.cut_link(0, 1)
-      wait('all members to be non-Primary') { lab.instances.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
-      wait('the health checks to report non-primary') { lab.instances.all? { |i| http(i, '/').last.start_with?('non-primary:') } }
+      wait('all members to be non-Primary') { lab.members.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
+      wait('the health checks to report non-primary') { lab.members.all? { |i| http(i, '/').last.start_with?('non-primary:') } }
       quorum_failures = -> { log(0, 'mariadb/mariadb.err.log').scan('Failed to establish quorum').size }
       failures_before = quorum_failures.call
       modes = start_modes_during([2]) do
         kill_all
-        lab.instances.each { |i| wait_phase(i, 'waiting') }
+        lab.members.each { |i| wait_phase(i, 'waiting') }
         wait_detail('mysql/0', %r{not reachable: mysql/1 \(.*mysql/2 \(})
         lab.heal
         wait_healthy(limit: 180)
@@ -83,9 +83,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(0, 'only one of them has applied this')
       lab.power_off(0, 1, 2)
       locks.each(&:join)
-      lab.power_on(0, 1, 2)
-      # Block IST.
+      lab.power_on(1, 2)
+      # Block IST before PC recovery can start.
       [1, 2].each { |i| close_group_port(i, 4568) }
+      lab.power_on(0)
       wait('PC recovery to complete') { wsrep(0, 'cluster_status') == 'Primary' }
       lab.power_off(0)
       [1, 2].each { |i| open_group_port(i) }
@@ -97,7 +98,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: T2
-    it 'does not recover from a stale partitioned member after the other two lose power' do
+    it 'does not recover from a stale partitioned member after the other two lose power', :gate do
       isolate_and_wait(2)
       write(0, 'the partitioned member does not have this')
       lab.power_off(0, 1)
@@ -146,7 +147,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: S19
-    it 'recovers from a power loss of all VMs under write load' do
+    it 'recovers from a power loss of all VMs under write load', :gate do
       before = epoch_history(0)
       written = under_load(1) { lab.power_off(0, 1, 2) }
       lab.power_on(0, 1, 2)
@@ -157,7 +158,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: K8, K17
-    it 'recovers from a staggered crash: one member first, the other two later, all restarted at once' do
+    it 'recovers from a staggered crash: one member first, the other two later, all restarted at once', :gate do
       before = epoch_history(0)
       lab.power_off(0)
       wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
@@ -176,7 +177,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.monit(2, 'unmonitor', 'mariadb')
       lab.exec(2, 'pkill', '-TERM', '-x', 'galera-start')
       wait('mariadbd to exit') { lab.mariadbd(2).nil? }
-      wait('the supervisor to rewrite gvwstate.dat, which Galera removes on shutdown', 10) { lab.exec(2, 'test', '-s', data_path(2, 'gvwstate.dat')).ok? }
+      wait('the supervisor to rewrite gvwstate.dat, which Galera removes on shutdown') { lab.exec(2, 'test', '-s', data_path(2, 'gvwstate.dat')).ok? }
       lab.power_on(0, 1)
       lab.monit(2, 'start', 'mariadb')
       wait_healthy
@@ -187,7 +188,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
 
   describe 'by a bootstrap with a proof' do
     # Covers: G7, G8, G16, Q4
-    it "bootstraps the last member to leave after a graceful stop and start in BOSH's order" do
+    it "bootstraps the last member to leave after a graceful stop and start in BOSH's order", :gate do
       write(0, 'before the full stop')
       lab.stop
       expect(grastate(2)['safe_to_bootstrap']).to eq('1')
@@ -206,7 +207,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: A3
-    it 'uses LastToLeave only once a majority confirms that no later epoch exists' do
+    it 'uses LastToLeave only once a majority confirms that no later epoch exists', :gate do
       [0, 1].each { |i| lab.stop(i) }
       write(2, 'alone')
       lab.stop(2)
@@ -222,22 +223,22 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: G2, G9, G13, H12
-    it 'bootstraps jointly under one coordinator when all members crashed and lost their saved views' do
+    it 'bootstraps jointly under one coordinator when all members crashed and lost their saved views', :gate do
       before = member_state(0)['epoch_history'].size
-      tries = crash_and_bootstrap_jointly
-      expect(lab.instances.map { |i| member_state(i)['epoch_history'].size }).to eq([before + 1] * 3) if tries == 1
-      wait('the coordinator to log completion') { lab.instances.any? { |i| log(i).include?('auto_bootstrap.succeeded') } }
-      wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)['fence'].nil? } }
+      crash_and_bootstrap_jointly
+      expect(lab.members.map { |i| member_state(i)['epoch_history'].size }).to eq([before + 1] * 3)
+      wait('the coordinator to log completion') { lab.members.any? { |i| log(i).include?('auto_bootstrap.succeeded') } }
+      wait('all fences to be released') { lab.members.all? { |i| supervisor(i)['fence'].nil? } }
     end
 
-    it 'uses LastViewComplete when the missing member left before the others lost power' do
+    it 'uses LastViewComplete when the missing member left before the others lost power', :gate do
       lab.power_off(2)
       wait('a primary component of two') { [0, 1].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
       write(0, 'without mysql/2')
       wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
       lab.power_off(0, 1)
       # Simulate a torn write of gvwstate.dat on one member. Its member state still has the last view.
-      File.write(lab.vm(1).vcap('store/mariadb/data/gvwstate.dat'), '')
+      lab.vm(1).with_disk { |disk| File.write("#{disk}/mariadb/data/gvwstate.dat", '') }
       lab.power_on(0, 1)
       wait_healthy_among([0, 1])
       expect(epoch_history(0).last.last).to eq('LastViewComplete')
@@ -248,7 +249,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: H7, S4
-    it 'promotes the survivor in place when the other two crash and lose their saved views' do
+    it 'promotes the survivor in place when the other two crash and lose their saved views', :gate do
       survivor = lab.mariadbd(2)
       write(2, 'before two were killed')
       crash_and_restart_two
@@ -276,19 +277,32 @@ RSpec.describe 'automatic recovery', type: :cluster do
     # Covers: R3
     it 'repeats a pc.bootstrap that Galera drops because a member of the view has just gone silent' do
       write(2, 'before a promotion is dropped')
-      dropped = -> { log(2, 'mariadb/mariadb.err.log').scan(/Dropping bootstrap install in TRANS state/).size }
-      tries = 0
-      # On a busy machine the promotion can finish before mysql/1 is suspended, so retry.
-      while dropped.call.zero?
-        expect(tries += 1).to be <= 6
-        crash_and_restart_two
-        Lab.wait('all to be in the view of mysql/2', 90, pause: 0.01) { wsrep(2, 'cluster_size') == '3' }
-        # Galera needs some seconds to notice that the view must change, and drops a pc.bootstrap in the meantime.
-        lab.exec(1, 'pkill', '-STOP', '-x', 'mariadbd')
-        wait('a primary component of two') { [0, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
-        lab.kill(1, 'CONT')
-        wait_healthy
+      expect_nothing_lost
+      lab.members.each { |i| close_group_port(i) }
+      wait('all members to be non-Primary') { lab.members.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
+      lab.monit(0, 'unmonitor', 'mariadb')
+      lab.kill(0)
+      wait('the supervisor to exit') { supervisor(0).nil? }
+      remove_saved_views([0])
+      lab.members.each { |i| open_group_port(i) }
+      wait('a non-primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' } }
+      set_options = ->(options) { [1, 2].product(options).each { |i, option| rows(i, "SET GLOBAL wsrep_provider_options = '#{option}'") } }
+      configured = %w[suspect inactive].map { |name| value(1, 'SELECT @@wsrep_provider_options')[/evs\.#{name}_timeout = [^;]+/] }
+      # With these timeouts the silent member stays in the view, and a pc.bootstrap stays undelivered.
+      set_options.call(%w[evs.inactive_timeout=PT20M evs.suspect_timeout=PT10M])
+      close_group_port(1)
+      logs = [1, 2].map { |i| Lab::LogTail.new(lab.vm(i), Lab::LogTail::SERVER) }
+      text = +''
+      wait_logged = ->(line) { wait("Galera to log #{line.inspect}") { (text << logs.map(&:read).join).include?(line) } }
+      with_program_held([0], 'mariadbd', only: Failpoints::SERVER_START) do
+        start_all([0])
+        wait_logged.call('sending PC bootstrap message')
+        set_options.call(configured)
+        wait_logged.call('Dropping bootstrap install in TRANS state')
+        wait('the promotion') { [1, 2].any? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
       end
+      open_group_port(1)
+      wait_healthy
       expect_nothing_lost
     end
 
@@ -303,7 +317,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: H13
-    it 'prefers a stopped member that is ahead to a running member that is behind' do
+    it 'prefers a stopped member that is ahead to a running member that is behind', :gate do
       lab.isolate(2)
       wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
       write(0, 'the running member does not have this')
@@ -323,7 +337,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
 
   describe 'without a proof' do
     # Covers: H13, G10
-    it 'waits for a crashed member whose commits the other two had received but not applied' do
+    it 'waits for a crashed member whose commits the other two had received but not applied', :gate do
       locks = block_appliers(1, 2)
       write(0, 'acknowledged, but not applied on two members')
       lab.power_off(0)
@@ -340,7 +354,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: G10, G11
-    it 'does not bootstrap a stale member that starts first, and prints the command to force it' do
+    it 'does not bootstrap a stale member that starts first, and prints the command to force it', :gate do
       lab.power_off(0)
       wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
       write(1, 'the stale member does not have this')
@@ -354,7 +368,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: Q3
-    it 'waits for a lost member of the last view until the operator excludes it, and lets it rejoin with its disk' do
+    it 'waits for a lost member of the last view until the operator excludes it, and lets it rejoin with its disk', :gate do
       write(0, 'all three have this')
       lab.power_off(0, 1, 2)
       lab.power_on(0, 1)
@@ -385,7 +399,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       wait_detail('mysql/0', /--accept-missing mysql\/2/)
       lab.recreate(2, await: false)
       wait_detail('mysql/0', %r{mysql/2 is empty now, and may have been the most advanced member.*--accept-missing mysql/2})
-      expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+      expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
       expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'Excluded: mysql/2')]), forced.to_s
       wait_healthy
@@ -411,7 +425,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       start_all
       [0, 2].each { |i| wait_detail("mysql/#{i}", %r{not reachable: mysql/1 \(its VM answers but its agent is not running\)}) }
       sleep 3
-      expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+      expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       lab.monit(1, 'start', 'galera-agent')
       wait_healthy
       expect_nothing_lost

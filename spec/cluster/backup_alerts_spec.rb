@@ -60,15 +60,13 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
       write_and_archive
       lost = write_and_archive
       write_and_archive
-      with_program_wrapper(0, 'mariadb-backup', '[[ $* == *--backup* ]] && until [ -e /tmp/resume ]; do sleep 0.2; done') do
+      with_program_held([0], 'mariadb-backup', only: '$* == *--backup*') do
         File.delete(lost)
         wait('the warning RecoveryWindowBroken', 30) { warning_codes.include?('RecoveryWindowBroken') }
         expect(metrics(0)).to include("mariadb_galera_backup_recovery_window_broken 1\n")
         # The restore advice names the last transaction before the break as its target.
         window = overview.fetch('recovery_window')
         expect_success(backup(0, 'restore', window['backup'], '--to-transaction', window['breaks'].first[/after transaction (\d+)/, 1]))
-      ensure
-        lab.exec(0, 'touch', '/tmp/resume')
       end
       wait('the warning to clear', 120) { !warning_codes.include?('RecoveryWindowBroken') }
       wait('status to show the gap', 30) { ctl(0, 'status').text.include?('starts after a gap') }

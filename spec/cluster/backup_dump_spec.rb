@@ -48,19 +48,11 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     configure_backup(**defaults.slice(*changes.keys))
   end
 
-  # Runs the block while `take` copies data slowly, and returns the result of `take`.
-  def during_slow_backup
-    log = '/var/vcap/sys/log/backup/mariadb-backup.log'
-    with_backup_config(speed_limit: 4) do
-      lab.exec(0, 'rm', '-f', log)
-      taking = Thread.new { run_when_idle('take') }
-      with_mariadb_backup_paused(0, log, 'Streaming') { yield }
-      taking.value
-    end
-  end
+  # Runs the block while `take` is in the middle of its copy, and returns the result of `take`.
+  def during_backup(&) = with_backup_held(0, take: -> { run_when_idle('take') }, &)
 
   it 'writes a refusal to stderr, and nothing into the dump' do
-    during_slow_backup do
+    during_backup do
       refused = backup(0, 'dump', @backup, '--database', 'shop')
       expect([refused.status, refused.out, refused.err]).to match([3, '', /Refused/])
     end
@@ -107,10 +99,14 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
   end
 
   it 'explains that the redo log was overwritten during a backup' do
-    taken = during_slow_backup do
+    taken = during_backup do
+      # Another thread of mariadb-backup keeps copying the redo log while the stream is held.
+      expect_success(lab.exec(0, 'pkill', '-STOP', '-x', 'mariadb-backup'))
       # Three times the size of the redo log.
       rows(0, 'SET wsrep_on = OFF, sql_log_bin = 0; CREATE TABLE rescue.busy (id INT PRIMARY KEY, b BLOB); ' \
               "INSERT INTO rescue.busy SELECT seq, '' FROM rescue.seq_1_to_1000; #{(1..12).map { |n| "UPDATE rescue.busy SET b = REPEAT('#{n % 10}a', 2000 + #{n})" }.join('; ')}")
+    ensure
+      lab.exec(0, 'pkill', '-CONT', '-x', 'mariadb-backup')
     end
     expect(status_and_error(taken)).to match([1, /overwrote its redo log.*innodb_log_file_size.*speed_limit/])
   end

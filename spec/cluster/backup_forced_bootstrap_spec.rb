@@ -28,11 +28,13 @@ RSpec.describe 'backups after a forced bootstrap', type: :cluster do
     wait('the rows to be archived') { backup(2, 'dump', '--to-end', '--database', 'shop').out.include?('(109)') }
     lab.power_off(2)
     [0, 1].each { |i| lab.monit(i, 'start', 'all') }
-    wait('the forced bootstrap', 60) { ctl(1, 'bootstrap', 'mysql/1', '--accept-missing', 'mysql/2', limit: 60).status.zero? }
-    wait_healthy_among([0, 1])
-    insert(0, 200..202)
-
-    wait('the warning', 10) { ctl(0, 'status').text.match?(/warning RecoveryWindowBroken: .* a branch that the cluster abandoned/) }
+    # The warning lasts only until a new backup is taken.
+    with_program_held([0, 1], 'mariadb-backup', only: '$* == *--backup*') do
+      wait('the forced bootstrap', 60) { ctl(1, 'bootstrap', 'mysql/1', '--accept-missing', 'mysql/2', limit: 60).status.zero? }
+      wait_healthy_among([0, 1])
+      insert(0, 200..202)
+      wait('the warning') { ctl(0, 'status').text.match?(/warning RecoveryWindowBroken: .* a branch that the cluster abandoned/) }
+    end
     wait('the warning to clear after a new backup', 120) { backup_names.last != old && !warning_codes.include?('RecoveryWindowBroken') }
 
     plan = expect_success(backup(0, 'restore', old, '--to-end')).text

@@ -175,7 +175,7 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
 
     claimed = expect_success(backup(0, 'take', '--claim-repository')).text[/Taken: ([^,]+)/, 1]
     expect(File.dirname(archive_table("#{deployment}_later"))).to end_with(claimed)
-    wait('the failures to clear', 20) { failures.empty? }
+    wait('the failures to clear') { failures.empty? }
     expect(Dir["#{repository}/**/*"]).to include(*files)
     expect_success(backup(0, 'remove', name))
     expect(backup_names).to eq([claimed])

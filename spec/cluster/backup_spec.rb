@@ -6,21 +6,12 @@ require_relative 'support/concurrent_ddl'
 RSpec.describe 'backups to a directory', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s', 'backup.bbr.enabled' => true }
-  ClusterSpec.with_lab(self, 'backup', ops: BackupHelpers::OPS, properties: unscheduled)
+  ClusterSpec.with_lab(self, 'backup', ops: Lab::OpsFiles.default('backup'), properties: unscheduled)
 
-  def stored_backups(instance = 2) = Dir[lab.vm(instance).vcap('store/backups/*/full/*')]
+  def stored_backups(instance = 2) = Dir[lab.vm(instance).store('backups/*/full/*')]
   def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
 
-  # Starts a throttled backup on mysql/2, and suspends it while the block runs once its log contains `text`. Returns the result.
-  def with_backup_paused(text = 'Streaming', &block)
-    file = '/var/vcap/sys/log/backup/mariadb-backup.log'
-    lab.exec(2, 'rm', '-f', file)
-    run = Thread.new { backup(2, 'take') }
-    with_mariadb_backup_paused(2, file, text, &block)
-    run.value
-  end
-
-  it 'takes a backup on one member under write load, and verifies it with the verify errand', :core do
+  it 'takes a backup on one member under write load, and verifies it with the verify errand', :gate do
     rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2)')
     # A table is checksummed only if the source member has not just changed it.
     rows(2, 'SET SESSION wsrep_sync_wait=1; SELECT id FROM shop.prices; DO SLEEP(2)')
@@ -46,7 +37,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     take_backup(2)
     wait('mysql/2 to report its backup') { backup_status(2).fetch('backups', []).any? }
     follower = Thread.new { signal_on_output('STOP', 'Waiting for it', 0, 'verify', '--errand') }
-    wait('the errand on mysql/0 to be suspended') { lab.exec(0, 'pgrep', '--runstates', 'T', 'galera-backup').status.zero? }
+    wait_suspended(0, 'galera-backup')
     expect_success(backup(2, 'verify'))
     wait('mysql/2 to report no task') { backup_status(2).fetch('running_task', :unknown).nil? }
     expect_success(lab.exec(0, 'pkill', '-CONT', 'galera-backup'))
@@ -101,8 +92,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
 
   it 'blocks pre-stop during a backup, and leaves no partial backup when the run or the server is killed' do
     before, stop = stored_backups, nil
-    configure_backup([2], speed_limit: 1)
-    with_backup_paused do
+    with_backup_held(2) do
       stop = Thread.new { lab.exec(2, '/var/vcap/jobs/backup/bin/pre-stop') }
       expect(backup(2, 'take').status).to eq(3)
       expect(stop.join(2)).to be_nil
@@ -111,10 +101,9 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_success(stop.value)
     wait('mariadb-backup to exit with the run') { !lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? }
     wait('the warning BackupFailing') { ctl(0, 'status').text.include?('BackupFailing: mysql/2: failed to take the backup: the process was killed') }
-    interrupted = with_backup_paused { lab.kill(2) }
+    interrupted = with_backup_held(2) { lab.kill(2) }
     expect(status_and_error(interrupted)).to match([1, /mariadb-backup ended with/])
     expect(stored_backups).to eq(before)
-    configure_backup([2], speed_limit: 0)
     wait_healthy
     take_backup(2)
     wait('the warning to clear') { !warning_codes.include?('BackupFailing') }
@@ -124,14 +113,10 @@ RSpec.describe 'backups to a directory', type: :cluster do
     [0, 1].each { |i| lab.stop(i) }
     write(2, 'for a transfer')
     before = stored_backups
-    with_program_wrapper(2, 'wsrep_sst_rsync', 'touch /tmp/requested; until [ -e /tmp/donate ]; do sleep 0.2; done') do
+    with_program_held([2], 'wsrep_sst_mariabackup') do |held|
       lab.start(1, await: false)
-      wait('mysql/2 to become the donor') { lab.exec(2, 'test', '-e', '/tmp/requested').ok? }
-      # The server decides whether to pause from the name of the SST method.
-      rows(2, "SET GLOBAL wsrep_sst_method = 'mariabackup'")
+      wait('mysql/2 to become the donor') { held.call.any? }
       expect(status_and_error(backup(2, 'take'))).to match([1, /did not pause/])
-      rows(2, "SET GLOBAL wsrep_sst_method = 'rsync'")
-      lab.exec(2, 'touch', '/tmp/donate')
     end
     expect(stored_backups).to eq(before)
     lab.start(0)
@@ -140,9 +125,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
 
   it 'takes a correct backup while databases are dropped, recreated and emptied' do
     rows(2, "#{ConcurrentDdl::SETUP}; #{ConcurrentDdl::FLUSH}")
-    configure_backup([2], speed_limit: 1)
-    result = with_backup_paused(ConcurrentDdl::COPIED_LOG_TEXT) { rows(2, ConcurrentDdl::DURING_COPY) }
-    configure_backup([2], speed_limit: 0)
+    result = with_backup_held(2, ConcurrentDdl::MOVED_FILE) { rows(2, ConcurrentDdl::DURING_COPY) }
     expect_success(result)
     expect(log(2, 'backup/mariadb-backup.log')).to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect_success(backup(2, 'verify'))
@@ -151,7 +134,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     rows(2, ConcurrentDdl::CLEANUP)
   end
 
-  it 'refuses to back up a member whose SST omitted a table' do
+  it 'refuses to back up a member whose SST omitted a table', :gate do
     log_line = 'InnoDB: Tablespace 12 was not found at ./ledger/gone.ibd when restoring a (partial?) backup.'
     lab.exec(2, 'sh', '-c', 'cat >"$0"; chown vcap "$0"', data_path(2, 'mariabackup.prepare.log'), stdin: log_line)
     expect(status_and_error(backup(2, 'take'))).to match([1, %r{table ledger/gone has been missing on this member}])
@@ -172,7 +155,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(command_from_plan(backup(2, 'restore'))).to include(File.basename(verified.last))
   end
 
-  it 'requires confirmation to restore, and lets a killed restore be undone or run again' do
+  it 'requires confirmation to restore, and lets a killed restore be undone or run again', :gate do
     name, backed_up = take_backup(2), ledger.dup
     3.times { |n| write(0, "after the backup #{n}") }
     plan = ctl(2, 'backup', 'restore')
@@ -209,7 +192,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     write(0, 'after the backup')
     command = command_from_plan(ctl(2, 'backup', 'restore'))
     run = Thread.new { signal_on_output('STOP', 'Bootstrapping the cluster', 2, *command) }
-    wait('the restore to be suspended') { lab.exec(2, 'pgrep', '--runstates', 'T', '-x', 'galera-backup').ok? }
+    wait_suspended(2, 'galera-backup')
     lab.isolate(2)
     lab.exec(2, 'pkill', '-CONT', '-x', 'galera-backup')
     wait_healthy_among([0, 1])
@@ -226,7 +209,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.heal
   end
 
-  it 'backs up and restores one artifact through the BBR scripts', :core do
+  it 'backs up and restores one artifact through the BBR scripts', :gate do
     expect(lab.members.map { |i| YAML.safe_load(expect_success(bbr(i, 'metadata')).out)['skip_bbr_scripts'] }).to eq([false, false, false])
     expect_success(lab.exec(2, 'sh', '-c', 'umask 077; mkdir -p /var/vcap/store/bbr-backup/backup'))
     %w[pre-backup-lock backup post-backup-unlock].each { |script| expect_success(bbr(2, script)) }
@@ -237,13 +220,13 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_ledger(backed_up)
   end
 
-  def store(instance) = lab.vm(instance).vcap('store/mariadb')
-  def snapshot(instance) = Lab.run!('cp', '-a', store(instance), "#{store(instance)}.snapshot")
-  def roll_back(instance) = FileUtils.rm_r(store(instance)) && FileUtils.mv("#{store(instance)}.snapshot", store(instance))
+  # The backups on the same disk stay as they are, like a repository outside the VM.
+  def snapshot(instance) = lab.vm(instance).with_disk { |disk| Lab.run!('cp', '-a', "#{disk}/mariadb", "#{disk}/mariadb.snapshot") }
+  def roll_back(instance) = lab.vm(instance).with_disk { |disk| FileUtils.rm_r("#{disk}/mariadb") && File.rename("#{disk}/mariadb.snapshot", "#{disk}/mariadb") }
 
   # Covers: G14
   it 'warns when all disks were rolled back to snapshots, which only the backups reveal' do
-    lab.members.each { |i| FileUtils.rm_r(Dir["#{store(i)}/data.*"]) }
+    lab.members.each { |i| FileUtils.rm_r(Dir[lab.vm(i).store('mariadb/data.*')]) }
     wait_sst_flushed
     lab.power_off(0, 1, 2)
     lab.members.each { |i| snapshot(i) }

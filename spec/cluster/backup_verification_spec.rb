@@ -34,14 +34,19 @@ RSpec.describe 'backup verification and retention', type: :cluster do
 
   # Calls `start` on a thread, and suspends the scratch server that it causes while the block runs. Returns the result of `start`.
   def with_scratch_server_suspended(start)
-    run = Thread.new(&start)
-    pid = expect_success(sh("until pid=$(pgrep -f '^[^ ]*mariadbd .*[s]cratch.sock'); do sleep 0.02; done; kill -STOP $pid; echo $pid", limit: 60)).out.strip
+    run = nil
+    suspend = '[[ $* == *scratch.sock* ]] && mkdir /tmp/suspended 2>/dev/null && kill -STOP $$'
+    pid = with_program_wrapper(0, 'mariadbd', suspend) do
+      run = Thread.new(&start)
+      wait('the scratch server to be started') { sh("pgrep --runstates T -f '[s]cratch.sock'").out[/\d+/] }
+    end
     yield pid
     sh("kill -CONT #{pid}")
     run.value
   ensure
     sh("kill -CONT #{pid}")
-    run.join
+    run&.join
+    sh('rmdir /tmp/suspended')
   end
 
   # Returns what a process with the same user and groups as `pid` is able to do.
@@ -101,12 +106,12 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     sh('/var/vcap/jobs/backup/bin/stop')
     lab.power_off(0)
     FileUtils.rm_f(stored_backups.flat_map { |folder| Dir["#{folder}/verified-*"] })
-    FileUtils.rm_rf(lab.vm(0).vcap('store/mariadb.verifying'))
+    lab.vm(0).with_disk { |disk| FileUtils.rm_rf("#{disk}/mariadb.verifying") }
     lab.power_on(0)
     with_scratch_server_suspended(-> {}) do |pid|
       expect_isolated(pid)
       expect_success(sh('/var/vcap/jobs/backup/bin/stop'))
-      wait('the scratch server to exit with the daemon', 10) { !sh("test -e /proc/#{pid}/exe").ok? }
+      wait('the scratch server to exit with the daemon') { !sh("test -e /proc/#{pid}/exe").ok? }
     end
     expect_success(sh('/var/vcap/jobs/backup/bin/start'))
     wait('the scheduled verification to pass') { newest_verification&.fetch('passed') }
@@ -119,7 +124,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     with_program_wrapper(0, 'mariadbd', resist) do
       with_scratch_server_suspended(-> { backup(0, 'verify') }) { |pid| expect_success(sh("kill -KILL $(ps -o ppid= #{pid})")) }
     end
-    wait('the files to be removed', 15) { staged_files.empty? }
+    wait('the files to be removed') { staged_files.empty? }
     expect(sh('pgrep -f "^sleep 600|[s]cratch.sock"').out).to eq('')
   ensure
     sh('pkill -f "^sleep 600"; rm -rf /var/vcap/store/mariadb/data.re*')
@@ -158,7 +163,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     expect(expect_success(backup(0, 'verify')).text).to include('Verified: ', 'already broken in the cluster', 'shop.discarded', 'shop.merged')
     expect(newest_verification).to include('passed' => true, 'broken_tables' => %w[shop.discarded shop.merged])
     expect(backup(0, 'list').text).to include('except for shop.discarded')
-    wait('the status to name the tables', 15) { backup_status(0).dig('backups', -1, 'broken_tables') == %w[shop.discarded shop.merged] }
+    wait('the status to name the tables') { backup_status(0).dig('backups', -1, 'broken_tables') == %w[shop.discarded shop.merged] }
 
     result = with_program_wrapper(0, 'mariadbd', 'rm -f shop/good.ibd') { backup(0, 'verify') }
     expect(status_and_error(result)).to match([1, /has corrupt tables: shop.good/])
@@ -185,13 +190,13 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     expect(stored_backups & removable).to eq([])
     expect(Dir.children(locked)).to include('backup.json', 'data.mbstream.zst')
     failed_tasks = -> { backup_status(0).fetch('failures', []).map { |failure| failure['task'] } }
-    wait('the status to report the failure', 15) { failed_tasks.call.include?('prune') }
+    wait('the status to report the failure') { failed_tasks.call.include?('prune') }
     expect(ctl(0, 'status').text).to include('failed to remove old backups and binlogs')
 
     FileUtils.chown(owner, nil, [locked, unfinished])
     take_backup(0)
     expect(stored_backups & [locked, unfinished]).to eq([])
-    wait('the failure to clear', 15) { !failed_tasks.call.include?('prune') }
+    wait('the failure to clear') { !failed_tasks.call.include?('prune') }
   ensure
     FileUtils.chown(owner, nil, [locked, unfinished].select { |folder| File.exist?(folder) }) if owner
     configure_backup(keep: 100)

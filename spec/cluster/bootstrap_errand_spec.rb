@@ -4,11 +4,11 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
   # Automatic bootstrap is off, so only the errand acts.
-  ClusterSpec.with_lab(self, 'recover', ops: ClusterSpec::SMALL,
+  ClusterSpec.with_lab(self, 'recover', ops: ClusterSpec::DEFAULT,
                                         properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.galera_port' => 14_567 })
 
   def fingerprint
-    lab.instances.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['epoch_history']]] }
+    lab.members.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['epoch_history']]] }
   end
 
   # In a joint bootstrap, members persist their epoch history only after they have started.
@@ -17,7 +17,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
   # Takes the members down one by one. `order` lists them from least to most advanced.
   def stagger_outage(order)
     first, second, last = order
-    lab.instances.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+    lab.members.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     lab.kill(first)
     wait("#{last} to be primary without #{first}") { wsrep(last, 'cluster_size') == '2' && synced?(last) }
     write(last, "without #{first} #{SecureRandom.hex(4)}")
@@ -26,14 +26,14 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     wait("#{last} to be alone") { wsrep(last, 'cluster_size') == '1' && synced?(last) }
     write(last, "alone #{SecureRandom.hex(4)}")
     lab.kill(last)
-    wait('all supervisors to exit') { lab.instances.none? { |i| supervisor(i) } }
+    wait('all supervisors to exit') { lab.members.none? { |i| supervisor(i) } }
     remove_saved_views
     start_all
-    lab.instances.each { |i| wait_phase(i, 'waiting') }
+    lab.members.each { |i| wait_phase(i, 'waiting') }
   end
 
   describe 'the bootstrap errand' do
-    it 'changes nothing on a healthy cluster and exits with 0', :core do
+    it 'changes nothing on a healthy cluster and exits with 0', :gate do
       before = fingerprint
       results = errand
       expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
@@ -42,7 +42,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     end
 
     # Covers: G7
-    it 'refuses while a primary component exists and one member is outside it' do
+    it 'refuses while a primary component exists and one member is outside it', :gate do
       lab.drain(2)
       wait('a primary component of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
       before = fingerprint
@@ -57,12 +57,12 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     # Returns the start modes of the members.
     def recover_from_most_advanced(order)
       stagger_outage(order)
-      seqnos = lab.instances.to_h { |i| [i, wait("the position of #{i}") { observation(i).dig('position_status', 'position') }.split(':').last.to_i] }
+      seqnos = lab.members.to_h { |i| [i, wait("the position of #{i}") { observation(i).dig('position_status', 'position') }.split(':').last.to_i] }
       expect(seqnos.max_by(&:last).first).to eq(order.last), seqnos.inspect
 
       dry = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--dry-run')
       expect([dry.status, dry.text]).to match([0, a_string_including("bootstrap #{order.last}")])
-      lab.instances.each { |i| expect(lab.mariadbd(i)).to be_nil }
+      lab.members.each { |i| expect(lab.mariadbd(i)).to be_nil }
 
       results = nil
       modes = start_modes_during { results = errand }
@@ -72,14 +72,14 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       wait_healthy
       wait_settled
       expect(epoch_history(0).last).to eq([order.last, 'EveryMemberSeen'])
-      expect(lab.instances.map { |i| member_state(i)['epoch_history'] }.uniq.size).to eq(1)
-      expect(lab.instances.map { |i| supervisor(i)['fence'] }).to all(be_nil)
+      expect(lab.members.map { |i| member_state(i)['epoch_history'] }.uniq.size).to eq(1)
+      expect(lab.members.map { |i| supervisor(i)['fence'] }).to all(be_nil)
       modes
     end
 
     [%w[mysql/0 mysql/1 mysql/2], %w[mysql/0 mysql/2 mysql/1], %w[mysql/2 mysql/1 mysql/0]].each do |order|
       # Covers: K7, G2, G12
-      it "bootstraps jointly from the most advanced member, #{order.last}, when run on all instances at once", core: order.last == 'mysql/2' do
+      it "bootstraps jointly from the most advanced member, #{order.last}, when run on all instances at once", gate: order.last == 'mysql/2' do
         expect_joint_bootstrap { recover_from_most_advanced(order) }
       end
     end
@@ -89,11 +89,11 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       total_outage
       lab.monit(1, 'unmonitor', 'galera-agent')
       lab.exec(1, '/var/vcap/jobs/galera-agent/bin/stop')
-      before = lab.instances.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }
+      before = lab.members.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }
       results = [0, 2].map { |i| errand("mysql/#{i}").values.first }
       expect(results.map(&:status)).to eq([3, 3])
       expect(results.map(&:text)).to all(include('Refused: NoPrimaryReachable', 'mysql/1 (its VM answers but its agent is not running)', 'Nothing was changed'))
-      expect(lab.instances.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }).to eq(before)
+      expect(lab.members.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }).to eq(before)
     ensure
       lab.monit(1, 'start', 'galera-agent')
       wait('the agent of mysql/1') { http(1, '/', auth: false).first == 503 }
@@ -117,13 +117,13 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       lab.monit(2, 'start', 'galera-agent')
     end
 
-    it 'refuses with a wrong password, names the reason, and changes nothing' do
+    it 'refuses with a wrong password, names the reason, and changes nothing', :gate do
       config = JSON.parse(lab.exec(0, 'cat', '/var/vcap/jobs/bootstrap/config/galera-bootstrap.yml').out)
       config['agents']['password'] = 'wrong'
       lab.exec(0, 'sh', '-c', 'cat > /tmp/wrong.yml', stdin: JSON.dump(config))
       result = lab.exec(0, '/var/vcap/packages/mariadb-galera/bin/galera-bootstrap', '--config', '/tmp/wrong.yml')
       expect([result.status, result.text]).to match([3, a_string_including('the agent rejected the user name or password (401)')])
-      expect(lab.instances.map { |i| supervisor(i)['fence'] }).to all(be_nil)
+      expect(lab.members.map { |i| supervisor(i)['fence'] }).to all(be_nil)
     end
 
     it 'exits with 2 and names the key when its configuration is invalid' do
@@ -136,18 +136,26 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
 
     # Recovers from whatever state the previous example left.
     def recover_cluster
-      lab.instances.each { |i| lab.monit(i, 'start', 'galera-agent') }
-      wait('all agents to answer') { lab.instances.all? { |i| http(i, '/', auth: false).first.positive? } }
+      lab.members.each { |i| lab.monit(i, 'start', 'galera-agent') }
+      wait('all agents to answer') { lab.members.all? { |i| http(i, '/', auth: false).first.positive? } }
       errand('mysql/0')
       wait_healthy
     end
 
-    # Starts the errand on mysql/0 and kills it once it prints this step.
-    def kill_errand_in(step)
-      script = ': > /tmp/run.out; /var/vcap/jobs/bootstrap/bin/run >> /tmp/run.out & pid=$!; ' \
-               'until grep -q "^.%d/7" /tmp/run.out; do kill -0 $pid || exit 1; sleep 0.002; done; kill -9 $pid || true' % step
-      result = lab.exec(0, 'bash', '-c', script)
-      expect(result).to be_ok, "the errand finished before it could be killed: #{lab.exec(0, 'cat', '/tmp/run.out').out}"
+    # Runs the errand on mysql/0. It gets the signal when it has announced this step, and before the step's first command.
+    def signal_errand_before(signal, step) = run_with_signal_on_output(signal, "[#{step}/7]", 0, '/var/vcap/jobs/bootstrap/bin/run')
+    def kill_errand_before(step) = signal_errand_before('KILL', step).then { |result| expect(result.status).to eq(137), result.to_s }
+
+    # Keeps a bootstrap from getting beyond step 4 while the block runs.
+    def with_servers_held(&) = with_program_held(lab.members, 'mariadbd', only: Failpoints::SERVER_START, &)
+
+    def kill_errand_while_servers_start
+      with_servers_held do |held|
+        run = Thread.new { errand('mysql/0') }
+        wait('all servers to be started') { held.call == lab.members }
+        expect(lab.exec(0, 'pkill', '-KILL', '-x', 'galera-bootstra')).to be_ok
+        run.join
+      end
     end
 
     # The fences of the killed run expire. The next run waits for that and takes over.
@@ -158,18 +166,22 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       expect_nothing_lost
     end
 
-    # The steps that fence, stop, bootstrap or join members.
-    [2, 4, 5, 6].each do |step|
+    { 'has fenced the members' => -> { kill_errand_before(3) },
+      'has started the servers' => -> { kill_errand_while_servers_start },
+      # Step 5 has work only if the joint bootstrap fails: then one member bootstraps alone and the others join it.
+      'has bootstrapped one member alone' => lambda {
+        close_group_port(2, 14_567)
+        kill_errand_before(5)
+        open_group_port(2)
+      },
+      'is about to verify the cluster' => -> { kill_errand_before(6) } }.each do |stage, kill_errand|
       # Covers: G9, H12
-      it "can be rerun after a kill in step #{step}, and does not bootstrap twice" do
+      it "can be rerun after a kill when it #{stage}, and does not bootstrap twice" do
         recover_cluster
-        write(0, "before step #{step} #{SecureRandom.hex(4)}")
+        write(0, "before the kill #{SecureRandom.hex(4)}")
         total_outage
         before = member_state(0)['epoch_history'].size
-        # Step 5 has work only if the joint bootstrap fails: then one member bootstraps alone and the others join it.
-        close_group_port(2, 14_567) if step == 5
-        kill_errand_in(step)
-        open_group_port(2) if step == 5
+        instance_exec(&kill_errand)
         rerun_errand
         wait_settled
         expect(member_state(0)['epoch_history'].size).to eq(before + 1)
@@ -220,10 +232,10 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     end
 
     # Covers: G9, Q10
-    it 'can be rerun after a kill in step 3, which stops a running member that is behind' do
+    it 'can be rerun after a kill when it has stopped a running member that is behind' do
       leave_stale_member_running
       before = member_state(1)['epoch_history'].size
-      kill_errand_in(3)
+      kill_errand_before(4)
       rerun_errand
       wait_settled
       expect(member_state(1)['epoch_history'].size).to eq(before + 1)
@@ -231,26 +243,24 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
 
     it 'leaves the recovered cluster alone when it resumes after stalling in step 3 until its fences expired' do
       leave_stale_member_running
-      script = ': > /tmp/run.out; /var/vcap/jobs/bootstrap/bin/run >> /tmp/run.out & pid=$!; ' \
-               'until grep -q "^.3/7" /tmp/run.out; do kill -0 $pid || exit 9; sleep 0.002; done; ' \
-               'kill -STOP $pid; until [ -e /tmp/go ]; do sleep 0.1; done; kill -CONT $pid; wait $pid'
-      lab.exec(0, 'rm', '-f', '/tmp/go')
-      late = Thread.new { lab.exec(0, 'bash', '-c', script, limit: 200) }
-      wait('the errand to fence the members') { supervisor(0)&.dig('fence') }
+      late = Thread.new { signal_errand_before('STOP', 3) }
+      wait_suspended(0, 'galera-bootstra')
       rerun_errand
-      before = lab.instances.map { |i| lab.mariadbd(i) }
-      lab.exec(0, 'touch', '/tmp/go')
-      expect(late.value.status).to eq(0), lab.exec(0, 'cat', '/tmp/run.out').out
-      expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq(before)
+      before = lab.members.map { |i| lab.mariadbd(i) }
+      lab.exec(0, 'pkill', '-CONT', '-x', 'galera-bootstra')
+      expect(late.value.status).to eq(0), late.value.to_s
+      expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(before)
       expect_nothing_lost
     end
 
     it 'refuses a forced run while another run coordinates, names that run, and does not disturb it' do
       recover_cluster
       total_outage
-      first_run = Thread.new { errand('mysql/0').values.first }
-      wait('a coordinator to fence the members') { supervisor(2)&.dig('fence') }
-      second = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/2')
+      first_run, second = with_servers_held do
+        run = Thread.new { errand('mysql/0').values.first }
+        wait('a coordinator to fence the members') { lab.members.all? { |i| supervisor(i)&.dig('fence') } }
+        [run, lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/2')]
+      end
       expect([second.status, second.text]).to match([3, a_string_including('Refused: bootstrap errand on mysql/0 is coordinating a bootstrap')])
       expect(first_run.value.status).to eq(0), first_run.value.to_s
       wait_healthy
@@ -259,9 +269,12 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
 
     it 'lets a following run take over when the coordinator is killed' do
       total_outage
-      runs = [0, 1, 2].to_h { |i| [i, Thread.new { lab.exec(i, '/var/vcap/jobs/bootstrap/bin/run', limit: 180) }] }
-      coordinator = wait('a coordinator to fence the members') { supervisor(2)&.dig('fence', 'owner') }[/\d+\z/].to_i
-      lab.exec(coordinator, 'pkill', '-KILL', '-x', 'galera-bootstra')
+      runs = coordinator = nil
+      with_servers_held do
+        runs = [0, 1, 2].to_h { |i| [i, Thread.new { lab.exec(i, '/var/vcap/jobs/bootstrap/bin/run', limit: 180) }] }
+        coordinator = wait('a coordinator to fence the members') { supervisor(2)&.dig('fence', 'owner') }[/\d+\z/].to_i
+        expect(lab.exec(coordinator, 'pkill', '-KILL', '-x', 'galera-bootstra')).to be_ok
+      end
       results = runs.transform_values(&:value)
       expect(results.except(coordinator).values.map(&:status)).to eq([0, 0]), errand_output(results)
       wait_healthy
@@ -271,14 +284,14 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     it "can be replaced by the sequence of API calls that Cloud Foundry's bootstrap errand makes" do
       write(0, 'before their errand')
       total_outage
-      lab.instances.each { |i| expect(http(i, '/stop_mysql', method: 'POST')).to eq([200, 'stop successful']) }
-      expect(lab.instances.map { |i| http(i, '/mysql_status').last }).to eq(%w[stopped stopped stopped])
-      seqnos = lab.instances.map { |i| http(i, '/sequence_number').last }
+      lab.members.each { |i| expect(http(i, '/stop_mysql', method: 'POST')).to eq([200, 'stop successful']) }
+      expect(lab.members.map { |i| http(i, '/mysql_status').last }).to eq(%w[stopped stopped stopped])
+      seqnos = lab.members.map { |i| http(i, '/sequence_number').last }
       expect(seqnos).to all(match(/\A\d+\z/))
-      best = lab.instances[seqnos.map(&:to_i).each_with_index.max.last]
+      best = lab.members[seqnos.map(&:to_i).each_with_index.max.last]
       expect(http(best, '/start_mysql_bootstrap?sst=true', method: 'POST', limit: 60)).to eq([200, 'cluster bootstrap successful'])
-      (lab.instances - [best]).each { |i| expect(http(i, '/start_mysql_join?sst=true', method: 'POST', limit: 60)).to eq([200, 'join cluster successful']) }
-      expect(lab.instances.map { |i| http(i, '/mysql_status').last }).to eq(%w[running running running])
+      (lab.members - [best]).each { |i| expect(http(i, '/start_mysql_join?sst=true', method: 'POST', limit: 60)).to eq([200, 'join cluster successful']) }
+      expect(lab.members.map { |i| http(i, '/mysql_status').last }).to eq(%w[running running running])
       wait_healthy
       expect_nothing_lost
     end

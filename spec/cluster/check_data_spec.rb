@@ -64,12 +64,18 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
 
   it 'aborts the scan of a table without a key when a schema change waits for it' do
     create('slow', 'CREATE TABLE t (n INT); INSERT INTO t SELECT seq FROM seq_1_to_200000')
-    slow_check = Thread.new { ctl(0, 'check-data', '--table', 'slow.t', '--rows-per-second', '1', limit: 30) }
-    wait('the scans to pause') { lab.members.all? { |member| rows(member, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'Writing to net' AND TIME > 0").any? } }
-    # Interrupted, the check leaves its scans open for 30 s.
-    lab.exec(0, 'pkill', '-x', 'galera-ctl')
-    slow_check.join
-    expect(Float(value(0, 'SET @before = NOW(3); ALTER TABLE slow.t ADD x INT; SELECT TIMESTAMPDIFF(MICROSECOND, @before, NOW(3)) / 1e6'))).to be < 15
+    # The example takes the place of the coordinator, so that the scan pauses after its first row.
+    read = ->(member, request) { http(member, '/v1/data-check/read', method: 'POST', body: { instance_id: lab.vm(member).instance['id'], read: request }) }
+    table = { database: 'slow', table: 't' }
+    digest = JSON.parse(read.call(0, describe_table: { table: table }).last).dig('description', 'layout_digest')
+    scan = { table: table, layout_digest: digest, scan_id: SecureRandom.uuid }
+    lab.members.each { |member| expect(read.call(member, scan: scan.merge(is_first: true, up_to_rows: 1))).to match([200, anything]) }
+    wait('the scans to pause') { lab.members.all? { |member| rows(member, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'Writing to net'").any? } }
+    rows(0, 'ALTER TABLE slow.t ADD x INT')
+    lab.members.each do |member|
+      rows(member, 'SET wsrep_sync_wait = 1; SELECT x FROM slow.t LIMIT 1')
+      expect(read.call(member, scan: scan.merge(is_first: false, up_to_rows: 2))).to match([409, /because a statement is waiting for a table lock/])
+    end
   ensure
     lab.sql(0, 'DROP DATABASE slow')
   end

@@ -26,7 +26,7 @@ RSpec.describe 'a cluster on compiled packages', :packages, type: :cluster do
   end
 
   it 'uses the programs and libraries from the packages' do
-    built.intersection(%w[socat rsync]).each { |name| expect(resolve_program(1, name)).to eq("/var/vcap/packages/#{name}/bin/#{name}") }
+    built.intersection(%w[socat]).each { |name| expect(resolve_program(1, name)).to eq("/var/vcap/packages/#{name}/bin/#{name}") }
     expect(resolve_program(1, 'mariadb-backup')).to eq(lab.series.program('mariadb-backup'))
     built.intersection(['galera-4', lab.series.package]).each do |name|
       mapped = lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -x mariadbd)/maps').out

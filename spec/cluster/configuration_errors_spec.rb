@@ -71,7 +71,7 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     sh(1, 'socat TCP-LISTEN:4567,fork,reuseaddr /dev/null >/dev/null 2>&1 &')
     expect { lab.start(1) }.to raise_error(Lab::Error, /cannot start: mariadbd crashed 3 times in a row.*first error: .*Address already in use/)
     expect(log(1).lines.grep(/ ERROR mariadbd\.crashed /).last).to include('Address already in use')
-    wait('status to name the error', 10) { ctl(0, 'status').text.match?(/first error: .*Address already in use/) }
+    wait('status to name the error') { ctl(0, 'status').text.match?(/first error: .*Address already in use/) }
   ensure
     sh(1, 'pkill -x socat')
     lab.restart(1)
@@ -118,17 +118,17 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     lab.exec(0, *Lab::SOCKET_CLIENT, '--force', stdin: "CREATE DATABASE twice;\n" * 111)
     rows(1, 'SET wsrep_sync_wait = 1; SELECT 1')
     count = -> { lab.exec(1, 'ls', data_path(1)).out.scan(/^GRA_/).size }
-    wait("100 files to remain of #{count.call}", 15) { count.call == 100 }
+    wait('100 files to remain') { count.call == 100 }
   end
 
   it 'times out the system table upgrade and a backup with their own properties' do
     deploy({ 'mariadb.upgrade_stall_timeout' => '3s', 'backup.stall_timeout' => '4s' }, first: 1, start: false)
-    with_program_wrapper(0, 'mariadb-upgrade', 'sleep 60') do
+    with_program_wrapper(0, 'mariadb-upgrade', 'sleep infinity') do
       lab.start(0, await: false)
-      wait('the upgrade to time out', 20) { log(0).match?(/upgrade.failed .*no progress for \d s/) }
+      wait('the upgrade to time out') { log(0).match?(/upgrade.failed .*no progress for \d+ s/) }
     end
-    with_program_wrapper(0, 'mariadb-backup', 'sleep 60') do
-      expect(status_and_error(backup(0, 'take', limit: 15))).to match([1, /no progress for 4 s/])
+    with_program_wrapper(0, 'mariadb-backup', 'sleep infinity') do
+      expect(status_and_error(backup(0, 'take'))).to match([1, /no progress for 4 s/])
     end
   end
 end

@@ -26,31 +26,29 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   def state_uuid = value(0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_cluster_state_uuid'")
   def run_bootstrap(instance, *options) = lab.exec(instance, '/var/vcap/jobs/bootstrap/bin/run', *options)
 
-  # Kills the members while an ALTER TABLE runs on all of them. Galera keeps grastate.dat zeroed during DDL.
+  # Kills the members while they copy rows for an ALTER TABLE. Galera keeps grastate.dat zeroed during DDL.
   def kill_during_ddl(instances)
-    lab.sql(0, 'DROP TABLE IF EXISTS ledger.slow')
-    lab.sql(0, "CREATE TABLE ledger.slow (a INT AUTO_INCREMENT PRIMARY KEY, b CHAR(20)); INSERT INTO ledger.slow (b) SELECT 'x' FROM ledger.seq_1_to_1200")
-    # Each row takes a few milliseconds.
-    alter = Thread.new { lab.sql(0, 'ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, 1000000), 512))), ALGORITHM=COPY', limit: 60) }
-    Lab.wait('the DDL to run everywhere', 20, pause: 0.01) { lab.instances.all? { |i| zeroed?(i) } }
+    rows(0, 'CREATE OR REPLACE TABLE ledger.slow (a INT PRIMARY KEY, b CHAR(20))')
+    rows(0, "INSERT INTO ledger.slow SELECT seq, 'x' FROM ledger.seq_1_to_50000")
+    # The new column gets the same value everywhere, but on these members the copy would take more than ten minutes.
+    hashed_bytes = "IF(FIND_IN_SET(@@wsrep_node_name, '#{instances.join(',')}'), 15000000, 1)"
+    alter = Thread.new { lab.sql(0, "ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, #{hashed_bytes}), 512))), ALGORITHM=COPY", limit: 120) }
+    wait('the copy to begin') { instances.all? { |i| lab.persistent_client(i).query('SHOW PROCESSLIST').join.include?('copy to tmp table') } }
+    expect(instances.map { |i| grastate(i)['uuid'] }).to all(eq('00000000-0000-0000-0000-000000000000'))
     lab.kill_together(*instances)
-    # Check before a supervisor makes the member rejoin.
-    late = instances.reject { |i| zeroed?(i) }
-    alter.value
-    expect(late).to eq([]), 'the kill came too late'
+    alter.join
   end
-
-  # Reads from the host, because the DDL would finish before a command in the VM does.
-  def zeroed?(instance) = File.read(lab.vm(instance).vcap('store/mariadb/data/grastate.dat')).include?('00000000-0000-0000-0000-000000000000')
 
   it 'repeats an SST that was not flushed before a power loss, and does not bootstrap from that member' do
     write(0, 'before the copy')
     # An SST is flushed almost at once, so edit the member state to record an unflushed SST from an earlier boot.
     mark_sst_unflushed = lambda do
-      file = lab.vm(0).vcap('store', 'mariadb', 'galera', 'member-state.json')
-      state = JSON.parse(File.read(file))
-      state['content']['data']['unsynced_sst'] = { in_boot: SecureRandom.uuid }
-      File.write(file, JSON.dump(state))
+      lab.vm(0).with_disk do |disk|
+        file = "#{disk}/mariadb/galera/member-state.json"
+        state = JSON.parse(File.read(file))
+        state['content']['data']['unsynced_sst'] = { in_boot: SecureRandom.uuid }
+        File.write(file, JSON.dump(state))
+      end
     end
     sst_count = -> { log(0, 'mariadb/mariadb.err.log').scan('SST completed on joiner').size }
     before = sst_count.call
@@ -63,18 +61,13 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     wait_sst_flushed
     lab.power_off(*lab.instances)
     mark_sst_unflushed.call
-    remove_saved_views_offline
+    remove_saved_views
     lab.power_on(*lab.instances)
     wait_healthy
     # With equal positions, mysql/0 would otherwise be chosen.
     expect(epoch_history(1).last.first).to eq('mysql/1')
     expect(sst_count.call).to eq(before + 2)
     expect_nothing_lost
-  end
-
-  # Works on VMs that are powered off.
-  def remove_saved_views_offline
-    lab.members.each { |i| FileUtils.rm_f(lab.vm(i).vcap('store', 'mariadb', 'data', 'gvwstate.dat')) }
   end
 
   it 'recreates torn non-transactional system tables in the upgrade step, empty and on that member only' do
@@ -261,6 +254,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     expect(supervisor(2).dig('offline_position', 'type')).to eq('unknown'), 'the supervisor still reports the position of the abandoned data'
   end
 
+  # Covers: B6
   it 'reports a full disk on one member while the others serve, and rejoins once there is space' do
     lab.stop(2)
     # Data quarantined by earlier examples would fill the small disk at once.

@@ -275,6 +275,6 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   # Reads grastate.dat of a VM that is powered off.
   def offline_position(instance)
-    File.read(lab.vm(instance).vcap('store/mariadb/data/grastate.dat')).scan(/^(\w+):\s*(\S+)/).to_h.values_at('uuid', 'seqno').join(':')
+    lab.vm(instance).with_disk { |disk| File.read("#{disk}/mariadb/data/grastate.dat") }.scan(/^(\w+):\s*(\S+)/).to_h.values_at('uuid', 'seqno').join(':')
   end
 end

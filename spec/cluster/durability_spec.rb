@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Each example reproduces a wrong assumption that once lost acknowledged commits.
 RSpec.describe 'durability of acknowledged commits', type: :cluster do
-  ClusterSpec.with_lab(self, 'durable', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'durable', ops: ClusterSpec::DEFAULT)
 
   before { write(0, "before #{SecureRandom.hex(4)}") }
 
@@ -21,7 +21,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
 
   def wait_positions_persisted
     before = wsrep(0, 'last_committed').to_i
-    wait('all members to persist their position') { lab.instances.all? { |i| member_state(i).dig('data', 'durable_position').to_s.split(':').last.to_i >= before } }
+    wait('all members to persist their position') { lab.members.all? { |i| member_state(i).dig('data', 'durable_position').to_s.split(':').last.to_i >= before } }
   end
 
   def start_mariadbd_manually(instance, *options)
@@ -35,6 +35,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     wait("#{statement} on mysql/#{instance}") { rows(instance, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SLEEP%'").any? }
   end
 
+  def each_data_directory = lab.members.each { |i| lab.vm(i).with_disk { |disk| yield "#{disk}/mariadb/data" } }
   def entries(instance) = rows(instance, 'SELECT note FROM ledger.entries').flatten
 
   # Covers: A1
@@ -44,13 +45,14 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_on(0)
     [1, 2].each { |i| lab.recreate(i, await: false) }
     wait_detail('mysql/0', %r{empty now.*--accept-missing mysql/1 --accept-missing mysql/2})
-    run = nil
-    with_program_wrapper(2, 'wsrep_sst_mariabackup', 'sleep 25') do
+    run = epochs = nil
+    with_program_held([2], 'wsrep_sst_mariabackup') do |held|
       run = Thread.new { force_bootstrap(0, 'mysql/0', 'mysql/1', 'mysql/2') }
-      wait('mysql/1 to finish its SST and mysql/2 to enter the view', 180) { wsrep(1, 'cluster_size') == '3' && lab.exec(2, 'pgrep', '-fx', 'sleep 25').ok? }
+      wait('mysql/1 to finish its SST and mysql/2 to enter the view', 180) { wsrep(1, 'cluster_size') == '3' && held.call.any? }
+      epochs = epoch_history(0)
+      lab.isolate(0)
+      run.join
     end
-    epochs = epoch_history(0)
-    lab.isolate(0)
     expect([run.value.status, epoch_history(0)]).to eq([3, epochs]), run.value.to_s
     expect(run.value.text).to include('The cluster may have served clients since your choice')
     lab.heal
@@ -64,11 +66,11 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     write(2, "without mysql/1 #{SecureRandom.hex(4)}")
     lab.stop(2)
     # A donor is selected but sends nothing.
-    frozen = Thread.new { lab.exec(0, 'sh', '-c', 'until pkill -STOP -f [w]srep_sst_; do sleep 0.01; done', limit: 60) }
-    lab.start(2, await: false)
-    frozen.join
-    wait('Galera to zero grastate.dat for the state transfer request') { grastate(2)['seqno'] == '-1' && wsrep(0, 'local_state_comment') =~ /Donor/ }
-    lab.power_off(0)
+    with_program_held([0], 'wsrep_sst_mariabackup') do
+      lab.start(2, await: false)
+      wait('Galera to zero grastate.dat for the state transfer request') { grastate(2)['seqno'] == '-1' && wsrep(0, 'local_state_comment') =~ /Donor/ }
+      lab.power_off(0)
+    end
     # The joiner may already have aborted the join.
     lab.exec(2, 'pkill', '-KILL', '-x', 'mariadbd')
     lab.start(1, await: false)
@@ -88,15 +90,15 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   end
 
   # Covers: A2
-  it 'makes a returning member wait for lagging peers instead of marking it diverged' do
+  it 'makes a returning member wait for lagging peers instead of marking it diverged', :gate do
     [0, 1].each { |i| hold_session(i, 'LOCK TABLES ledger.entries READ') }
     10.times { |n| write(2, "acknowledged by mysql/2 alone #{n} #{SecureRandom.hex(4)}") }
     expect([0, 1].map { |i| (ledger - entries(i)).size }).to all(be >= 10)
     lab.kill(2)
     wait_detail('mysql/2', /has only applied up to \d+/)
     expect(member_state(2)['data']).to include('divergence' => nil)
-    lab.power_off(*lab.instances)
-    lab.power_on(*lab.instances)
+    lab.power_off(*lab.members)
+    lab.power_on(*lab.members)
     start_all
     wait_healthy(limit: 180)
     expect_nothing_lost
@@ -182,16 +184,16 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     lab.kill_together(0, 1)
     wait('the supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
-    # Suspend them before SQL opens, to simulate a long InnoDB recovery.
-    frozen = [0, 1].map { |i| Thread.new { lab.exec(i, 'sh', '-c', 'until pkill -STOP -f "[m]ariadbd .*wsrep_start_position"; do sleep 0.01; done', limit: 60) } }
-    start_all([0, 1])
-    frozen.each(&:join)
-    [0, 1].each { |i| wait_phase(i, 'starting') }
-    lab.start(2, await: false)
-    wait_phase(2, 'waiting')
-    forced = force_bootstrap(2, 'mysql/2', 'mysql/0', 'mysql/1')
-    expect(forced.text).to include('Recovered in part: mysql/2 was bootstrapped'), forced.to_s
-    [0, 1].each { |i| lab.exec(i, 'pkill', '-CONT', '-x', 'mariadbd') }
+    # Hold them before SQL opens, to simulate a long InnoDB recovery.
+    with_program_held([0, 1], 'mariadbd', only: Failpoints::SERVER_START) do |held|
+      start_all([0, 1])
+      wait('both servers to be started') { held.call == [0, 1] }
+      [0, 1].each { |i| wait_phase(i, 'starting') }
+      lab.start(2, await: false)
+      wait_phase(2, 'waiting')
+      forced = force_bootstrap(2, 'mysql/2', 'mysql/0', 'mysql/1')
+      expect(forced.text).to include('Recovered in part: mysql/2 was bootstrapped'), forced.to_s
+    end
     [0, 1].each { |i| wait_detail("mysql/#{i}", /AheadOfCluster/) }
     expect([0, 1].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     [0, 1].each { |i| expect(ctl(i, 'rejoin', '--abandon-data', '--delete')).to be_ok }
@@ -269,7 +271,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     expect_nothing_lost
   end
 
-  it 'waits for a lost member whose bootstrap intent was recorded, because it may have committed alone' do
+  it 'waits for a lost member whose bootstrap intent was recorded, because it may have committed alone', :gate do
     [2, 1, 0].each { |i| lab.stop(i) }
     lab.power_off(0)
     [1, 2].each { |i| lab.start(i, await: false) }
@@ -311,7 +313,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   # Covers: T4
   it 'keeps the data of an inconsistent member whose VM crashed before the vote was noticed' do
     lab.sql(0, 'CREATE TABLE IF NOT EXISTS ledger.vote (a INT PRIMARY KEY)')
-    wait('the table everywhere') { lab.instances.all? { |i| lab.sql(i, 'SELECT * FROM ledger.vote').ok? } }
+    wait('the table everywhere') { lab.members.all? { |i| lab.sql(i, 'SELECT * FROM ledger.vote').ok? } }
     # The others lack the table, so the member that acknowledges the write loses the inconsistency vote.
     [1, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; DROP TABLE ledger.vote') }
     lab.sql(0, 'INSERT INTO ledger.vote VALUES (1)')
@@ -331,24 +333,23 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   # Covers: T9
   it 'reports positions that went backwards, accepts them as no proof, and allows a forced bootstrap' do
     # Simulate disks that lose recent writes by putting an earlier copy back.
-    lab.power_off(*lab.instances)
-    disks = lab.instances.map { |i| lab.vm(i).vcap('store', 'mariadb', 'data') }
-    disks.each { |disk| expect(system('cp', '-a', disk, "#{disk}.before")).to be(true) }
-    lab.power_on(*lab.instances)
+    lab.power_off(*lab.members)
+    each_data_directory { |data| Lab.run!('cp', '-a', data, "#{data}.before") }
+    lab.power_on(*lab.members)
     start_all
     wait_healthy
     30.times { |n| lab.sql(n % 3, "INSERT INTO ledger.entries VALUES ('forgotten by every disk #{n} #{SecureRandom.hex(4)}')") }
     wait_positions_persisted
-    lab.power_off(*lab.instances)
-    disks.each do |disk|
+    lab.power_off(*lab.members)
+    each_data_directory do |data|
       # Overwrite in place, so that the files keep their inodes.
-      expect(system('rsync', '-a', '--delete', '--inplace', '--ignore-times', "#{disk}.before/", disk)).to be(true)
-      FileUtils.rm_rf("#{disk}.before")
-      FileUtils.rm_f(File.join(disk, 'gvwstate.dat'))
+      Lab.run!('rsync', '-a', '--delete', '--inplace', '--ignore-times', "#{data}.before/", data)
+      FileUtils.rm_rf("#{data}.before")
     end
-    lab.power_on(*lab.instances)
+    remove_saved_views
+    lab.power_on(*lab.members)
     start_all
-    lab.instances.each { |i| wait_detail(i, /PositionRegressed/) }
+    lab.members.each { |i| wait_detail(i, /PositionRegressed/) }
     result = force_bootstrap(0, 'mysql/0')
     expect(result.text).to include('Recovered'), result.to_s
     wait_healthy
@@ -361,10 +362,10 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     drawn = rows(0, "CREATE SEQUENCE ledger.s INCREMENT BY 0 NOCACHE; #{'SELECT NEXTVAL(ledger.s);' * 20}").flatten.last.to_i
     wait_positions_persisted
     wait_sst_flushed
-    lab.power_off(*lab.instances)
-    lab.power_on(*lab.instances)
+    lab.power_off(*lab.members)
+    lab.power_on(*lab.members)
     start_all
-    lab.instances.each { |i| wait_detail(i, /PositionRegressed.*only advanced a SEQUENCE/) }
+    lab.members.each { |i| wait_detail(i, /PositionRegressed.*only advanced a SEQUENCE/) }
     expect(force_bootstrap(0, 'mysql/0').text).to include('Recovered')
     wait_healthy
     expect_nothing_lost

@@ -41,7 +41,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
 
   it 'purges the oldest binary logs beyond the size limit' do
     rows(0, Array.new(14) { rewrite_row(500_000) }.join(';'))
-    wait('every member to purge binary logs', 20) { lab.members.all? { |i| binlog_mib(i).between?(5, 8) && log(i).include?('binlog.purged') } }
+    wait('every member to purge binary logs') { lab.members.all? { |i| binlog_mib(i).between?(5, 8) && log(i).include?('binlog.purged') } }
   end
 
   it 'shows what fills the disks, and resumes writes after the advised commands' do
@@ -50,7 +50,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
       lab.members.each { |i| rows(i, 'SET wsrep_sync_wait = 1; SELECT id FROM ledger.filler; FLUSH LOCAL BINARY LOGS') }
     end
     fill_disks_with_binlogs([300, 300, 300])
-    text = wait('a disk scan that includes the ballast', 20) { status_text.then { |it| it if it.match?(/other files \d+ MiB/) } }
+    text = wait('a disk scan that includes the ballast') { status_text.then { |it| it if it.match?(/other files \d+ MiB/) } }
     expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/binary logs \d+ MiB/)
     expect(text).not_to include('Flow control', 'Stop it if')
     commands = ctl(0, 'status').out[/yet:\n(.*?PURGE BINARY LOGS.*?)$/m, 1]

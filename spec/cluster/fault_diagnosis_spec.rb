@@ -57,17 +57,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     reset_cluster
   end
 
-  after(:context) { FileUtils.rm_f(File.join(lab.dir, 'disk-2')) if lab }
-
-  before(:context) do
-    lab.sql(0, 'CREATE DATABASE x; CREATE TABLE x.t (a INT AUTO_INCREMENT PRIMARY KEY, b INT)')
-    image = File.join(lab.dir, 'disk-2')
-    lab.stop(2)
-    made = lab.exec(2, 'sh', '-c', "truncate -s 2G #{image} && mkfs.ext4 -q #{image} && mkdir /tmp/new && mount -o loop #{image} /tmp/new && " \
-                                   "cp -a /var/vcap/store/. /tmp/new && umount /tmp/new && mount -o loop #{image} /var/vcap/store")
-    raise "no disk for mysql/2: #{made}" unless made.ok?
-    lab.start(2)
-  end
+  before(:context) { rows(0, 'CREATE DATABASE x; CREATE TABLE x.t (a INT AUTO_INCREMENT PRIMARY KEY, b INT)') }
 
   # Runs a script that freezes the file system. Writers to a frozen file system cannot be killed, so a guard thaws it within two
   # minutes even if this process dies.
@@ -167,9 +157,10 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, messages: [%r{#{tmp}: a test write failed: No space left}])
     wait('the health check to fail', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
     expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
+    agent_log = Lab::LogTail.new(lab.vm(0), Lab::LogTail::AGENT)
     lab.exec(0, 'sh', '-c', "umount #{tmp}")
     # One successful write is not enough for the health check to pass again.
-    expect(wait('the disk fault to clear') { http(0, '/', auth: false).then { |it| it if it.last != 'disk-fault' } }).to eq([503, 'writes-stalled'])
+    expect(wait('the disk fault to clear') { agent_log.read[/health\.changed.*code=(?!disk-fault|hung)\K\S+ healthy=\w+/] }).to eq('writes-stalled healthy=false')
     wait('the missing index to be reported') { diagnosis['code'] == 'MembersDiffer' }
     rows(1, 'DROP TABLE x.big')
     wait_no_differences
@@ -187,7 +178,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.instances.each { |i| lab.exec(i, 'sh', '-c', full) }
     wait('all members to report the disk fault and keep serving', 60) do
       health = lab.instances.to_h { |i| [i, http(i, '/', auth: false)] }
-      unhealthy |= health.select { |_, (status, _)| status != 200 }.to_a
+      # On a busy machine a probe can time out, which has nothing to do with the disk.
+      unhealthy |= health.select { |_, (status, code)| status != 200 && code != 'hung' }.to_a
       health.values.uniq == [[200, 'disk-fault']]
     end
     expect(unhealthy).to eq([])
@@ -277,12 +269,12 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it "keeps a member in service and reports access denied when the agent's account is missing" do
     rename = ->(from, to) { "SET SESSION wsrep_on=OFF; RENAME USER #{from}@localhost TO #{to}@localhost;" }
     # An existing session stays connected, so it can undo the rename.
-    session = "echo '#{rename.call('vcap', 'away')}'; sleep 120; echo '#{rename.call('away', 'vcap')}'"
+    session = "echo '#{rename.call('vcap', 'away')}'; sleep 900; echo '#{rename.call('away', 'vcap')}'"
     lab.exec(2, 'sh', '-c', "((#{session}) | #{client}) >/dev/null 2>&1 &")
     expect_diagnosis('Degraded', 10, { 'mysql/2' => 'AccessDenied' }, messages: [/error 1045/])
-    expect(http(2, '/')).to match([200, a_string_starting_with('synced')])
+    wait('the health check to pass') { http(2, '/') in [200, /\Asynced/] }
   ensure
-    lab.exec(2, 'pkill', '-f', '^sleep 120$')
+    lab.exec(2, 'pkill', '-f', '^sleep 900$')
     wait('the cluster to be Healthy again') { diagnosis['code'] == 'Healthy' }
   end
 
@@ -331,8 +323,11 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     others = pids.first(2)
     write(0, 'before the eviction')
     uuid = wsrep(2, 'gcomm_uuid')
-    expect(lab.sql(0, "SET GLOBAL wsrep_provider_options='evs.evict=#{uuid}'")).to be_ok
-    report = expect_diagnosis('Degraded', 10, { 'mysql/2' => 'Evicted' }, warnings: %w[EvictedMembers])
+    # The diagnosis lasts only until the member starts again.
+    report = with_program_held([2], 'mariadbd', only: '$* == *--wsrep-recover*') do
+      expect(lab.sql(0, "SET GLOBAL wsrep_provider_options='evs.evict=#{uuid}'")).to be_ok
+      expect_diagnosis('Degraded', 10, { 'mysql/2' => 'Evicted' }, warnings: %w[EvictedMembers])
+    end
     expect(report['warnings'].map { |w| w['code'] }).not_to include('PeerLinksDown')
     wait_healthy
     expect(log(2, 'mariadb/mariadb.err.log')[/.*evicted.*\z/m]).to include('IST received')
@@ -364,7 +359,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstReceiving' }, screen: [%r{mysql/1 \S+ z2 - Joiner}])
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstStuck' },
                      messages: [/has received no data for \d+ s; galera-start aborts it after 30 s and restarts mariadbd/])
-    wait('the SST to be aborted') { log(1).match?(/the state transfer has received no data for 3\d s/) }
+    wait('the SST to be aborted') { log(1).match?(/the state transfer has received no data for ([3-9]\d|\d{3}) s/) }
     lab.exec(1, 'nft', 'delete table inet sst')
     wait_healthy
     expect([lab.mariadbd(0), lab.mariadbd(2)]).to eq(others)

@@ -66,7 +66,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     begin
       # The mount is busy while the agent's disk probe has its test file open.
-      wait('the disk to be remounted read-only', 20) { lab.exec(2, 'mount', '-o', 'remount,bind,ro', '/var/vcap/store').ok? }
+      wait('the disk to be remounted read-only') { lab.exec(2, 'mount', '-o', 'remount,bind,ro', '/var/vcap/store').ok? }
       start_all
       follow_advice(/unknown position: mysql\/2 \(.*Read-only file system/, until_healthy: %w[mysql/0 mysql/1])
     ensure
@@ -155,7 +155,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     lab.start(2, await: false)
     expect(follow_advice(/NoPrimaryReachable/, until_healthy: %w[mysql/2]).abandoned).to match_array(%w[mysql/0 mysql/1])
     lab.power_off(2)
-    lab.members.each { |i| FileUtils.rm_f(lab.vm(i).vcap('store/mariadb/data/gvwstate.dat')) }
+    remove_saved_views
     lab.power_on(*lab.members)
     lab.members.each { |i| lab.start(i, await: false) }
     expect(follow_advice(/Diverged: the members were bootstrapped separately/).abandoned).not_to be_empty

@@ -50,7 +50,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   # The supervisor clears a used override at its next probe. An unused one lasts for an hour.
-  def wait_override_used(instance) = wait('the maintenance override to be consumed', 10) { supervisor(instance)&.then { |it| it.dig('maintenance_gate', 'override_owner').nil? } }
+  def wait_override_used(instance) = wait('the maintenance override to be consumed') { supervisor(instance)&.then { |it| it.dig('maintenance_gate', 'override_owner').nil? } }
 
   def adopted?(instance, pid) = supervisor(instance)&.dig('child')&.values_at('pid', 'start_mode') == [pid, 'adopted']
 

@@ -66,7 +66,11 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
 
   it 'archives binlogs without a gap despite the archiver losing its disk, a crash of all members, and clock skew' do
     first = backup_names
+    # monit would restart the job without the environment.
+    lab.monit(1, 'unmonitor', 'backup')
+    wait('monit to leave the job alone') { lab.agent(1).process_states['backup'] == 'not monitored' }
     configure_backup([1], env: ["LD_PRELOAD=#{Dir['/usr/lib/*/faketime/libfaketime.so.1'].first}", 'FAKETIME=+10m', 'FAKETIME_DONT_FAKE_MONOTONIC=1'])
+    lab.monit(1, 'monitor', 'backup')
     expect(lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -o -x galera-backup)/maps').out).to include('libfaketime')
     under_load(0) do
       wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }

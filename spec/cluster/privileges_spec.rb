@@ -137,7 +137,7 @@ RSpec.describe 'privilege separation', type: :cluster do
         { 'mariadb/galera-start.log' => 'start', 'galera-agent/galera-agent.log' => 'agent' }.each do |file, name|
           wait("the error in #{file}", 60) { log_tail(file).call.match?(/ERROR #{name}.failed .*no disk is mounted/) }
         end
-        lab.exec(0, 'mount', '--bind', lab.vm(0).vcap('store'), '/var/vcap/store')
+        lab.vm(0).mount_disk
       end
     end
   end

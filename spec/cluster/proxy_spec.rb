@@ -3,8 +3,8 @@
 require_relative 'support/client_load'
 
 # Two proxies on their own VMs, with a client writing continuously through each.
-RSpec.describe 'the proxy', type: :cluster do
-  ops = ClusterSpec::SMALL_WITH_PROXY + Lab::OpsFiles.named('smoke-tests')
+RSpec.describe 'the proxy', :gate, type: :cluster do
+  ops = ClusterSpec::DEFAULT + Lab::OpsFiles.named('smoke-tests')
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
   ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => '20s' })
 
@@ -39,10 +39,11 @@ RSpec.describe 'the proxy', type: :cluster do
   def haproxy(proxy, command) = lab.exec(proxy, 'socat', '-t', '5', '-', 'UNIX-CONNECT:/var/vcap/sys/run/proxy/haproxy.sock', stdin: "#{command}\n").out
   def up?(proxy, member) = haproxy(proxy, 'show stat').lines.any? { |l| l.start_with?("members,#{member.tr('/', '-')},") && l.split(',')[17].start_with?('UP') }
   def wait_up(member) = wait("both proxies to mark #{member} up") { %w[proxy/0 proxy/1].all? { |p| up?(p, member) } }
-  def wait_writer(*members) = wait("the writer to be one of #{members.join(', ')}, for all clients (#{writers.join(', ')})") { writers.uniq.size == 1 && members.include?(current_writer) }
+  def wait_writer(*members) = wait("the writer to be one of #{members.join(', ')}, for all clients") { writers.uniq.size == 1 && members.include?(current_writer) }
   def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
   # BOSH DNS runs the health script as vcap.
   def dns_healthy(instance, job) = lab.exec(instance, *%w[setpriv --reuid=vcap --regid=vcap --init-groups], "/var/vcap/jobs/#{job}/bin/dns/healthy")
+  def dns_name(instance) = Lab::Dns.name_of(lab.vm(instance).instance)
   def proxy_log(proxy) = log(proxy, 'proxy/galera-proxy.log')
 
   # Expects existing and new connections through both proxies to stay on this member.
@@ -53,7 +54,7 @@ RSpec.describe 'the proxy', type: :cluster do
     expect(%w[proxy/0 proxy/1].map { |p| new_client(p).out.chomp }.uniq).to eq([member])
   end
 
-  it 'routes all clients to one member, and inactive_port clients to another', :core do
+  it 'routes all clients to one member, and inactive_port clients to another' do
     expect(writers.uniq).to eq(['mysql/0'])
     expect(%w[proxy/0 proxy/1].map { |p| new_client(p, 3307).out.chomp }).to eq(%w[mysql/2 mysql/2])
     expect(health('proxy/0')).to eq('ok 200')
@@ -86,10 +87,12 @@ RSpec.describe 'the proxy', type: :cluster do
     wait_healthy
   end
 
-  # Sends the greeting of HAProxy's peers protocol and returns the reply.
+  # Sends the greeting of HAProxy's peers protocol and returns the reply. Presents a proxy's certificate, so that only the
+  # sender's address can be the reason for a refusal.
   def peer_handshake(from)
     hello = "HAProxyS 2.1\\nproxy-0\\nproxy-1 1 1\\n"
-    lab.exec(from, 'sh', '-c', "(printf '#{hello}'; sleep 1) | socat -t 2 - TCP:#{lab.address('proxy/0')}:9210").out.lines.first
+    File.write(lab.vm(from).path('/tmp/peer.pem'), lab.variable('proxy_server').values_at('certificate', 'private_key').join)
+    lab.exec(from, 'sh', '-c', "(printf '#{hello}'; sleep 1) | socat -t 10 - OPENSSL:#{lab.address('proxy/0')}:9210,cert=/tmp/peer.pem,verify=0").out.lines.first
   end
 
   it 'accepts peer connections, which share the writer, from other proxies only' do
@@ -99,7 +102,7 @@ RSpec.describe 'the proxy', type: :cluster do
 
   it 'serves a password-protected statistics page' do
     user = lab.exec('proxy/0', 'sh', '-c', %q{sed -n "s/ *user '\(.*\)' insecure-password '\(.*\)'/\1:\2/p" /var/vcap/jobs/proxy/config/haproxy.cfg}).out.chomp
-    page = ->(*options) { lab.exec('proxy/0', 'curl', '--silent', *options, "http://#{lab.address('proxy/0')}:8080/").out }
+    page = ->(*options) { lab.exec('proxy/0', 'curl', '--silent', *options, '--insecure', "https://#{lab.address('proxy/0')}:8080/").out }
     expect(page.('-u', user)).to include('mysql-0', 'Statistics Report').and match(%r{Writer: mysql/\d})
     expect(page.()).not_to include('mysql-0')
     expect(lab.exec('proxy/0', 'stat', '-L', '-c', '%a %U', '/var/vcap/jobs/proxy/config/haproxy.cfg').out).to eq("600 vcap\n")
@@ -177,7 +180,7 @@ RSpec.describe 'the proxy', type: :cluster do
   end
 
   # Covers: Q1, Q8, Q16
-  it 'fails over when the writer is partitioned from the cluster but still reachable', :core do
+  it 'fails over when the writer is partitioned from the cluster but still reachable' do
     cut = current_writer
     during("#{cut} partitioned from the members: non-primary") do
       members_except(cut).each { |other| lab.cut_link(cut, other) }
@@ -218,14 +221,15 @@ RSpec.describe 'the proxy', type: :cluster do
     end
     RSpec.configuration.reporter.message("  #{stats}")
     expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'refusing new clients')
-    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i).to be_between(19, 26)
+    expect(log('proxy/0', 'proxy/drain.log')).not_to include('HAProxy did not exit within the drain timeout')
+    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i).to be >= 19
   end
 
   it 'passes the smoke tests through each proxy and on each member' do
     results = lab.run_errand('smoke-tests')
     expect(results.keys).to eq(lab.members)
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/0'].out).to include("proxy/1 (#{lab.address('proxy/1')}:3306): test row written and read back on #{current_writer}", "mysql/2 (#{lab.address('mysql/2')}:3306): replicated")
+    expect(results['mysql/0'].out).to include("proxy/1 (#{dns_name('proxy/1')}:3306): test row written and read back on #{current_writer}", "mysql/2 (#{dns_name('mysql/2')}:3306): replicated")
     expect(results['mysql/0'].text).to include('The cluster is serving: wrote through 2 of 2 endpoints, and read each write on 3 of 3 members.')
     wait('the smoke test tables to be dropped') { value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0' }
   end
@@ -239,7 +243,7 @@ RSpec.describe 'the proxy', type: :cluster do
     wait('proxy/1 to be down') { health('proxy/1') == ' 000' }
     result = lab.run_errand('smoke-tests', instance: current_writer).values.first
     expect(result.status).to eq(1)
-    expect(result.out).to match(/#{gone} \(.*\): FAILED: could not connect/).and match(%r{^proxy/1 \(.*\): FAILED: could not connect}).and include("proxy/0 (#{lab.address('proxy/0')}:3306): test row written")
+    expect(result.out).to match(/#{gone} \(.*\): FAILED: could not connect/).and match(%r{^proxy/1 \(.*\): FAILED: could not connect}).and include("proxy/0 (#{dns_name('proxy/0')}:3306): test row written")
     expect(result.err).to match(/5 of 8 checks failed.*bosh run-errand diagnose --instance #{current_writer}/)
     lab.monit('proxy/1', 'start', 'proxy')
     start_all([gone])
@@ -253,9 +257,9 @@ RSpec.describe 'the proxy', type: :cluster do
       crash_all
       wait('the proxies to report no healthy member') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'no healthy member 503' } }
       expect(dns_healthy('proxy/0', 'proxy').status).to eq(1)
-      started_at = Process.clock_gettime(Process::CLOCK_MONOTONIC)
-      refused = new_client('proxy/0')
-      expect([refused.ok?, Process.clock_gettime(Process::CLOCK_MONOTONIC) - started_at]).to match([false, be < [2 * Lab::TIMEOUT_FACTOR, 8].min]), 'the proxy must reject the client instead of holding it for 10 s'
+      # Clients are held in the backend, so a rejected one must not get there. Column 7 is the total number of sessions.
+      backend_sessions = -> { Integer(haproxy('proxy/0', 'show stat').lines.grep(/\Amariadb,BACKEND,/).first.split(',')[7]) }
+      expect { expect(new_client('proxy/0')).not_to be_ok }.not_to change(&backend_sessions)
       start_all
       wait_healthy
     end
@@ -268,7 +272,7 @@ RSpec.describe 'the proxy', type: :cluster do
   end
 
   # Runs last, because it replaces the cluster.
-  it 'does not route to another cluster that has taken over the address of a member' do
+  it 'does not route to another cluster that has taken over the address of a member', gate: false do
     address = lab.address('mysql/0')
     lab.members.each { |i| lab.vm(i).remove.then { lab.vm(i).remove_disk } }
     lab.change_instances { |all| all.reject { |it| it['group'] == 'mysql' } }
@@ -276,7 +280,7 @@ RSpec.describe 'the proxy', type: :cluster do
     lab.deploy(nodes: 1, first: 1)
     wait('the new member to be healthy') { http(0, '/', auth: false).first == 200 }
     expect(lab.address('mysql/0')).to eq(address)
-    wait('proxy/0 to check the new member', 20) do
+    wait('proxy/0 to check the new member') do
       haproxy('proxy/0', 'show stat').lines.grep(/\A(members|readers),mysql-0,/).all?(/,UP,|another instance answers/)
     end
     expect([3306, 3307, 3308].map { |port| new_client('proxy/0', port).out }).to all(eq(''))

@@ -65,7 +65,7 @@ RSpec.describe 'the recovery window', type: :cluster do
     name = take_backup(0)
     last = archive
     File.delete(last)
-    wait('the segment to be archived again', 20) { File.exist?(last) }
+    wait('the segment to be archived again') { File.exist?(last) }
     expect(listing['backups'].first['name']).to eq(name)
   end
 

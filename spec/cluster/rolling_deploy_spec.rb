@@ -3,24 +3,8 @@
 require_relative 'support/client_load'
 
 # A client writes through the proxy throughout. Every acknowledged write is then checked on every member.
-RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster do
-  # Not with rsync: if Galera picks the writer as donor, an rsync SST blocks all writes for as long as it takes.
-  ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::SMALL_WITH_PROXY)
-
-  # Covers: Q5, Q6, S6
-  it 'scales from 1 to 3 to 5 members, updates and jointly bootstraps the 5, and scales in to 3' do
-    with_client_load('1 to 3') { lab.deploy(nodes: 3) }
-    # mysql/0 was the whole cluster, so it does not wait for the members that are deployed after it.
-    expect(log(0)).to include('LastToLeave')
-    stats = with_client_load('3 to 5') { lab.deploy(nodes: 5) }
-    expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
-    expect(lab.members.map { |i| wsrep(i, 'cluster_size') }).to eq(%w[5 5 5 5 5])
-    stats = with_client_load('a rolling update of 5') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 55)) }
-    expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
-    with_client_load('all 5 are killed') { crash_and_bootstrap_jointly }
-    stats = with_client_load('5 to 3') { lab.deploy(nodes: 3) }
-    expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
-  end
+RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :cluster do
+  ClusterSpec.with_lab_and_client(self, 'cycle', ops: ClusterSpec::DEFAULT)
 
   it 'rejects a timeout without a unit before it stops any member' do
     valid = lab.properties
@@ -36,8 +20,7 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
     before = lab.members.to_h { |i| [i, log(i).lines.size] }
     # Pretend that an older server wrote the data.
     lab.members.each { |i| lab.exec(i, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}") }
-    stats = with_client_load('a rolling update of 3') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 66)) }
-    expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
+    without_outage('a rolling update of 3') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 66)) }
     lab.members.each do |i|
       expect(value(i, 'SELECT @@max_connections')).to eq('66')
       now = log(i).lines.drop(before[i]).join
@@ -52,38 +35,39 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
 
   it 'interrupts mariadb-upgrade when it deadlocks with a DROP DATABASE on another member and blocks all writes' do
     client = '/var/vcap/packages/mariadb/bin/mariadb --no-defaults --socket=/var/vcap/sys/run/mariadb/mysqld.sock --user=vcap'
-    statements = 'DROP DATABASE IF EXISTS passing; CREATE DATABASE passing; CREATE TABLE passing.t (id INT PRIMARY KEY); INSERT INTO passing.t VALUES (1);'
-    # One client runs DDL continuously, so that it collides with the upgrade within a few attempts.
-    churn = "while echo '#{statements}'; do :; done | #{client} --force"
-    before = log('mysql/1').lines.size
-    new_log = -> { log('mysql/1').lines.drop(before).join }
-    busy = Thread.new { lab.exec('mysql/0', 'setpriv', '--reuid=vcap', '--regid=vcap', '--clear-groups', 'sh', '-c', churn, limit: 240) }
-    stats = with_client_load('an upgrade during concurrent DDL') do
-      wait('the upgrade to collide with a DROP DATABASE', 120) do
-        lab.exec('mysql/1', 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}")
-        seen = new_log.call.scan('upgrade.').size
-        lab.exec('mysql/1', 'pkill', '-KILL', '-x', 'galera-start')
-        wait('the upgrade to finish or yield') { new_log.call.scan('upgrade.').size > seen }
-        new_log.call.include?('upgrade.yielded_to_applier')
+    rows(0, 'CREATE DATABASE passing')
+    lab.exec(1, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}")
+    supervisor_log = Lab::LogTail.new(lab.vm(1), Lab::LogTail::SUPERVISOR)
+    # The real upgrade locks mysql.proc for milliseconds. Here its first attempt keeps the lock until it is killed.
+    keep_lock = "mkdir /tmp/first-upgrade && { echo 'SET wsrep_on = OFF; LOCK TABLES mysql.proc WRITE;'; sleep infinity; } | #{client}"
+    without_outage('an upgrade during concurrent DDL') do
+      with_program_wrapper(1, 'mariadb-upgrade', keep_lock) do
+        lab.exec(1, 'pkill', '-KILL', '-x', 'galera-start')
+        wait('the upgrade to lock mysql.proc') { rows(1, "SHOW OPEN TABLES FROM mysql WHERE `Table` = 'proc' AND In_use > 0").any? && lab.exec(1, 'test', '-d', '/tmp/first-upgrade').ok? }
+        rows(0, 'DROP DATABASE passing')
+        events = +''
+        wait('the upgrade to finish') { (events << supervisor_log.read).include?('upgrade.done') }
+        expect(events).to match(/upgrade.yielded_to_applier .*upgrade.done/m)
       end
-      lab.exec('mysql/0', 'pkill', '-KILL', '-x', 'mariadb')
-      wait('the upgrade to finish') { new_log.call.split('upgrade.yielded_to_applier').last.include?('upgrade.done') }
     end
-    expect(stats.longest_gap).to be < 15
-  ensure
-    lab.exec('mysql/0', 'pkill', '-KILL', '-x', 'mariadb')
-    busy&.join
   end
 
   it 'recreates one member on its disk, and one that lost both VM and disk' do
-    expect(with_client_load('bosh recreate of one') { lab.recreate(1, drain: true) }.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
-    expect(with_client_load('a VM and its disk lost, and recreated') { lab.recreate(2, lose_disk: true) }.longest_gap).to be < 25
+    without_outage('bosh recreate of one') { lab.recreate(1, drain: true) }
+    without_outage('a VM and its disk lost, and recreated') do
+      with_backup_stream_held([0, 1], 'ibdata1') do |held|
+        lab.recreate(2, lose_disk: true, await: false)
+        wait('the donor to stream its data') { held.call.any? }
+        client.wait_for_writes
+      end
+      wait_healthy
+    end
   end
 
   # Covers: H17
   it 'replaces the agent and supervisor executables without restarting mariadbd' do
     pids = lab.members.map { |i| lab.mariadbd(i) }
-    stats = with_client_load('supervisors and agents replaced') do
+    without_outage('supervisors and agents replaced') do
       lab.members.each do |i|
         lab.exec(i, 'sh', '-c', 'cd /var/vcap/packages/mariadb-galera/bin && cp mariadb-galera .next && mv .next mariadb-galera')
         lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start|galera-agent')
@@ -92,7 +76,22 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
       end
     end
     expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(pids)
-    expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
+  end
+end
+
+RSpec.describe 'scaling under load', :aggregate_failures, type: :cluster do
+  ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::SMALL_WITH_PROXY)
+
+  # Covers: Q5, Q6, S6
+  it 'scales from 1 to 3 to 5 members, updates and jointly bootstraps the 5, and scales in to 3' do
+    with_client_load('1 to 3') { lab.deploy(nodes: 3) }
+    # mysql/0 was the whole cluster, so it does not wait for the members that are deployed after it.
+    expect(log(0)).to include('LastToLeave')
+    without_outage('3 to 5') { lab.deploy(nodes: 5) }
+    expect(lab.members.map { |i| wsrep(i, 'cluster_size') }).to eq(%w[5 5 5 5 5])
+    without_outage('a rolling update of 5') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 55)) }
+    with_client_load('all 5 are killed') { crash_and_bootstrap_jointly }
+    without_outage('5 to 3') { lab.deploy(nodes: 3) }
   end
 
   # Covers: Q4, Q7

@@ -15,7 +15,7 @@ RSpec.describe 'scheduled events', type: :cluster do
   def expect_single_runs
     runs = -> { rows(1, 'SELECT slot, node FROM shop.runs') }
     before = runs.call.size
-    wait('the event to run', 20) { runs.call.size >= before + 4 }
+    wait('the event to run') { runs.call.size >= before + 4 }
     nodes_by_slot = runs.call.group_by { |slot, _| Integer(slot) }.transform_values { |slot_runs| slot_runs.map(&:last) }
     # A delayed run leaves its own slot empty, and shares a slot with the same member's next run.
     is_delayed = ->(slot, nodes) { nodes == [nodes.first] * 2 && !nodes_by_slot.key?(slot - 1) }
@@ -33,7 +33,6 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect_single_runs
   end
 
-  # Covers: FD6
   it 'keeps running an event after its owner loses its disk, and keeps a disabled event disabled' do
     definition = 'SELECT definer, modified, sql_mode, character_set_client, collation_connection FROM mysql.event ORDER BY name'
     original = rows(0, definition)
@@ -44,7 +43,6 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect(lab.members.map { |i| rows(i, definition) }).to all(eq(original))
   end
 
-  # Covers: FD6
   it 'does not run an event twice after an SST from its owner' do
     # A desynced member cannot donate, so the donor is the owner.
     rows(0, 'ALTER DEFINER = app EVENT shop.tick ENABLE')

@@ -4,10 +4,9 @@ require_relative 'support/concurrent_ddl'
 require_relative 'support/interrupted_ist'
 require_relative 'support/cluster_helpers'
 
-# The mariabackup donor sleeps for ten seconds before it sends, which leaves time to inject faults.
 RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Long enough for every healthy transfer, and short enough to wait for.
-  ClusterSpec.with_lab(self, 'sst', ops: ClusterSpec::SMALL, properties: { 'mariadb.join_stall_timeout' => '45s' })
+  ClusterSpec.with_lab(self, 'sst', ops: ClusterSpec::DEFAULT, properties: { 'mariadb.join_stall_timeout' => '45s' })
 
   after do |example|
     next if example.exception
@@ -17,7 +16,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   end
 
   def receiving?(instance) = observation(instance).dig('process', 'has_sst_script') == true
-  def donor = lab.instances.find { |i| wsrep(i, 'local_state_comment') == 'Donor/Desynced' }
+  def donor = lab.members.find { |i| wsrep(i, 'local_state_comment') == 'Donor/Desynced' }
   def scripts(instance) = lab.exec(instance, 'pgrep', '-f', '[w]srep_sst_').out.split
 
   # Recreates mysql/2 with an empty disk and waits for its SST to start. Returns the donor.
@@ -30,6 +29,12 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.recreate(2, await: false)
     wait('mysql/2 to start its SST', 60) { receiving?(2) && donor }
   end
+
+  # Keeps a donor from copying its data while the block runs. The joiner may already have removed its own.
+  def with_copy_held(&) = with_program_held([0, 1], 'mariadb-backup', only: '$* == *--backup*', &)
+
+  # Starts an SST to mysql/2 that cannot finish while the block runs. Yields the donor.
+  def during_sst_to_mysql2 = with_copy_held { yield start_sst_to_mysql2 }
 
   # Holds the donor script that the block starts on one of the `candidates`. Returns the donor and a lambda that releases it.
   def hold_donor_script(candidates, &start_transfer)
@@ -62,7 +67,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     # TCP alone would take minutes to notice.
     wait('the SST scripts on the donor to exit', 120) { scripts(source).empty? }
     transfer_log = log(source, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(4).join
-    wait("the donor to log the reason; its transfer ended with:\n#{transfer_log}", 10) do
+    wait("the donor to log the reason; its transfer ended with:\n#{transfer_log}") do
       log(source)[before..].match?(/sst.aborted .*the joiner is gone or hung/)
     end
     wait("mysql/#{source} to be Synced") { synced?(source) }
@@ -70,12 +75,11 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   it_behaves_like 'an interrupted IST'
 
-  it 'restarts after the joiner is killed, and leaves no SST script running' do
-    start_sst_to_mysql2
-    lab.kill(2)
+  it 'restarts after the joiner is killed, and leaves no SST script running', :gate do
+    during_sst_to_mysql2 { lab.kill(2) }
     wait_healthy(limit: 240)
     expect(log(2)).to include('the previous SST was interrupted and will be retried')
-    wait('all SST scripts to exit') { lab.instances.all? { |i| scripts(i).empty? } }
+    wait('all SST scripts to exit') { lab.members.all? { |i| scripts(i).empty? } }
     forecast = -> { JSON.parse(lab.exec(0, '/var/vcap/jobs/forecast/bin/run', '--json').out).dig('forecast', 'sst', 'last') }
     measured = wait('the SST to be measured') { observation(2).dig('journal_stats', 'last_sst') }
     expect(measured).to include('seconds' => be >= 5, 'bytes' => be > 10 << 20)
@@ -85,12 +89,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   # The listener runs under `timeout`, which is in neither mariadbd's nor the script's process group.
   # Covers: T3
   it 'leaves no listener behind after the joiner is killed' do
-    start_sst_to_mysql2
     listeners = -> { lab.exec(2, 'pgrep', '-x', 'socat').out.split }
-    wait('the joiner to listen') { listeners.call.any? }
-    lab.monit(2, 'unmonitor', 'mariadb')
-    lab.kill(2)
-    wait('the listener to exit', 30) { listeners.call.empty? }
+    during_sst_to_mysql2 do
+      wait('the joiner to listen') { listeners.call.any? }
+      lab.monit(2, 'unmonitor', 'mariadb')
+      lab.kill(2)
+      wait('the listener to exit', 30) { listeners.call.empty? }
+    end
   end
 
   # Covers: T3
@@ -104,19 +109,16 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(log(2, 'mariadb/mariadb.err.log')).not_to include('Previous SST is not completed')
   end
 
-  # Must run before compression is enabled: a compressed SST is too small for the slow link to delay it.
   # Covers: T14
   it 'copies correctly while databases are dropped, recreated and emptied during the SST' do
     rows(0, ConcurrentDdl::SETUP)
-    [0, 1].each do |i|
-      rows(i, ConcurrentDdl::FLUSH)
-      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 200ms])).to be_ok
+    [0, 1].each { |i| rows(i, ConcurrentDdl::FLUSH) }
+    source = with_backup_stream_held([0, 1], ConcurrentDdl::MOVED_FILE) do |held|
+      start_sst_to_mysql2
+      wait('the donor to stream the table') { held.call.first }.tap { |i| rows(i, ConcurrentDdl::DURING_COPY) }
     end
-    source, backup_log = start_sst_to_mysql2, data_path(nil, 'mariabackup.backup.log')
-    with_mariadb_backup_paused(source, backup_log, ConcurrentDdl::COPIED_LOG_TEXT) { rows(source, ConcurrentDdl::DURING_COPY) }
-    [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
     wait_healthy(limit: 240)
-    expect(lab.exec(source, 'cat', backup_log).out).to include(ConcurrentDdl::MOVED_LOG_TEXT)
+    expect(lab.exec(source, 'cat', data_path(nil, 'mariabackup.backup.log')).out).to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect(rows(2, ConcurrentDdl::QUERY).flatten).to eq(ConcurrentDdl::EXPECTED)
     expect(wait('the agent of mysql/2') { observation(2)['missing_tables'] }).to eq([])
     rows(0, ConcurrentDdl::CLEANUP)
@@ -124,13 +126,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   it 'succeeds during a deploy that enables compression, while donor and joiner settings differ' do
     lab.deploy(properties: lab.properties.merge('mariadb.sst_compression' => true, 'mariadb.sst_threads' => 2))
-    from = start_sst_to_mysql2
+    from = during_sst_to_mysql2(&:itself)
     wait_healthy
     expect(log(from, 'mariadb/mariadb.err.log')).to match(/--parallel=2 .*galera-stream pack \| socat/)
   end
 
-  it 'recovers both members after the donor is killed' do
-    lab.kill(start_sst_to_mysql2)
+  it 'recovers both members after the donor is killed', :gate do
+    during_sst_to_mysql2 { |source| lab.kill(source) }
     wait_healthy(limit: 240)
   end
 
@@ -238,7 +240,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.start(1)
     wait_healthy
     wait('mysql/1 to report the missing table') { observation(1)['missing_tables'] == ['ledger/intact'] }
-    expect(start_sst_to_mysql2).to eq('mysql/0')
+    during_sst_to_mysql2 { |source| expect(source).to eq('mysql/0') }
     wait_healthy(limit: 240)
     # If the agent of mysql/1 answered late, mysql/0 is only preferred instead of chosen.
     expect(log(2)).to match(%r{donor.(chosen|preferred) .*from=mysql/0$})
@@ -265,11 +267,12 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     reader.join
     # A power loss can tear the unsynced gcache, which leaves SST as the only option.
     [0, 1].each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/data/galera.cache') }
-    start_all
-    # Until the SST removes files, the member's data is intact and it keeps its position.
-    wait('the SST to remove the data of mysql/2') { !File.exist?(lab.vm(2).path(data_path(2, 'ibdata1'))) }
-    before = log(2).size
-    lab.kill(2)
+    before = with_copy_held do
+      start_all
+      # Until the SST removes files, the member's data is intact and it keeps its position.
+      wait('the SST to remove the data of mysql/2') { !File.exist?(lab.vm(2).path(data_path(2, 'ibdata1'))) }
+      log(2).size.tap { lab.kill(2) }
+    end
     decided = wait('the next start of mysql/2') { log(2)[before..][/mode=PcRecovery errors.*?mariadbd\.started/m] }
     expect(decided).to match(/SST was interrupted and will be retried|an SST follows/)
   end
@@ -297,9 +300,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(text).not_to include('WSREP_SST: [ERROR]')
   end
 
-  it 'restarts after a power loss of all members, once the two with data have recovered' do
-    start_sst_to_mysql2
-    lab.power_off(0, 1, 2)
+  it 'restarts after a power loss of all members, once the two with data have recovered', :gate do
+    during_sst_to_mysql2 { lab.power_off(0, 1, 2) }
     lab.power_on(0, 1, 2)
     wait_healthy(limit: 240)
   end
@@ -308,8 +310,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     write(0, 'mysql/1 has this')
     lab.stop(1)
     write(0, 'mysql/1 does not have this')
-    start_sst_to_mysql2
-    lab.stop(0, skip_drain: true)
+    during_sst_to_mysql2 { lab.stop(0, skip_drain: true) }
     # The donor isolated itself from the joiner first. With the joiner in the view, Galera would write safe_to_bootstrap: 0 on the
     # only member with all the data.
     expect(grastate(0)['safe_to_bootstrap']).to eq('1')
@@ -323,12 +324,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   it 'keeps the only Synced member serving when its joiner is drained' do
     lab.stop(1)
-    start_sst_to_mysql2
-    before = log(0, 'mariadb/mariadb.err.log').size
-    under_load(0) do
-      lab.stop(2)
-      wait('mysql/2 to leave the view') { wsrep(0, 'cluster_size') == '1' }
-      expect(log(0, 'mariadb/mariadb.err.log')[before..]).not_to include('primary = no')
+    during_sst_to_mysql2 do
+      before = log(0, 'mariadb/mariadb.err.log').size
+      under_load(0) do
+        lab.stop(2)
+        wait('mysql/2 to leave the view') { wsrep(0, 'cluster_size') == '1' }
+        expect(log(0, 'mariadb/mariadb.err.log')[before..]).not_to include('primary = no')
+      end
     end
     expect(log(2).lines.last(5).join).not_to include('mariadbd.crashed')
     [1, 2].each { |i| lab.start(i, await: false) }
@@ -338,34 +340,33 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Covers: T8
   it 'restarts a donor whose transfer ended while it had no quorum' do
     lab.stop(1)
-    start_sst_to_mysql2
-    wait('the donor script to start') { lab.exec(0, 'pkill', '-STOP', '-f', '[w]srep_sst_').ok? }
+    _, release = hold_donor_script([0]) { start_sst_to_mysql2 }
     lab.monit(2, 'unmonitor', 'mariadb')
     lab.kill(2)
     wait('the donor to lose quorum') { wsrep(0, 'cluster_status') == 'non-Primary' }
-    lab.exec(0, 'pkill', '-CONT', '-f', '[w]srep_sst_')
+    release.call
     wait('the donor script to exit') { scripts(0).empty? }
     lab.start(1, await: false)
     start_all([2])
     wait('the donor to be promoted') { wsrep_status(0, 'local_state', 'ready').values_at('local_state', 'ready') == %w[2 OFF] }
     expect(ctl(0, 'diagnose', '--once').out).to match(/DonorStuck: the\s+state\s+transfer\s+has\s+ended/)
-    wait('the donor to be restarted', 20) { log(0).match?(/mariadbd.stopping .*Donor.Desynced although/) }
+    wait('the donor to be restarted') { log(0).match?(/mariadbd.stopping .*Donor.Desynced although/) }
   end
 
   # mysql/1 joins but requests its state transfer late. mysql/2 is partitioned and misses a commit of mysql/0.
   def with_slow_joiner_and_stale_member
     lab.stop(1)
     write(0, "mysql/1 does not have this #{SecureRandom.hex(4)}")
-    with_program_wrapper(1, 'wsrep_sst_mariabackup', 'touch /tmp/sst-requested; sleep 33') do
+    with_program_held([1], 'wsrep_sst_mariabackup') do |held|
       lab.start(1, await: false)
-      wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && lab.exec(1, 'rm', '/tmp/sst-requested').ok? }
+      wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && held.call.any? }
+      lab.isolate(2)
+      wait('mysql/2 to leave the view') { synced?(0, cluster_size: '2') }
+      write(0, "only mysql/0 has this #{SecureRandom.hex(4)}")
+      yield
+      lab.heal
+      wait('mysql/2 to connect to mysql/1, or mysql/1 to exit') { lab.mariadbd(1).nil? || wsrep(2, 'cluster_size') == '2' }
     end
-    lab.isolate(2)
-    wait('mysql/2 to leave the view') { synced?(0, cluster_size: '2') }
-    write(0, "only mysql/0 has this #{SecureRandom.hex(4)}")
-    yield
-    lab.heal
-    wait('mysql/2 to connect to mysql/1, or mysql/1 to exit') { lab.mariadbd(1).nil? || wsrep(2, 'cluster_size') == '2' }
   end
 
   # Plain Galera keeps the remaining joiner primary, and then takes the state of the first stale member that connects.

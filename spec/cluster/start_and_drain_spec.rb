@@ -3,16 +3,16 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'starting and stopping a member', type: :cluster do
-  ClusterSpec.with_lab(self, 'start', ops: ClusterSpec::SMALL,
+  ClusterSpec.with_lab(self, 'start', ops: ClusterSpec::DEFAULT,
                        properties: { 'mariadb.seeded_databases' => ['shop'],
                                      'mariadb.seeded_users' => { 'app' => { 'role' => 'schema', 'databases' => ['shop'], 'password' => %q(it's "se\\cret"), 'host' => '%' } } })
 
   # Covers: Q17, Q18, G1
   describe 'the first deploy' do
-    it 'bootstraps only the bootstrap instance, and the others join', :core do
-      modes = lab.instances.to_h { |i| [i, log(i).scan(/mariadbd.started .*mode=(\w+)/).flatten] }
+    it 'bootstraps only the bootstrap instance, and the others join', :gate do
+      modes = lab.members.to_h { |i| [i, log(i).scan(/mariadbd.started .*mode=(\w+)/).flatten] }
       expect(modes).to eq('mysql/0' => ['Bootstrap'], 'mysql/1' => ['Join'], 'mysql/2' => ['Join'])
-      histories = lab.instances.map { |i| member_state(i)['epoch_history'] }
+      histories = lab.members.map { |i| member_state(i)['epoch_history'] }
       expect(histories.uniq.size).to eq(1)
       expect(histories.first.map { |epoch| epoch.values_at('number', 'bootstrapped_member', 'proof') }).to eq([[1, 'mysql/0', 'FirstDeploy']])
     end
@@ -25,12 +25,12 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     # Covers: Q1
-    it 'replicates a write on one member to all' do
+    it 'replicates a write on one member to all', :gate do
       write(0, 'first')
       expect_nothing_lost
     end
 
-    it 'seeds databases and users, who can log in remotely' do
+    it 'seeds databases and users, who can log in remotely', :gate do
       address = lab.address(0)
       login = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e', 'CREATE TABLE shop.t (a INT); SELECT CURRENT_USER()')
       expect(login.out).to include('app@%'), login.to_s
@@ -39,7 +39,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     # Covers: C1
-    it 'keeps secrets out of logs and command lines, and in files that other users cannot read' do
+    it 'keeps secrets out of logs and command lines, and in files that other users cannot read', :gate do
       secrets = [credentials(0).last, %q(it's "se\\cret")]
       exposed = lab.exec(0, 'sh', '-c', 'cat /var/vcap/sys/log/*/*; cat /proc/[0-9]*/cmdline').out
       secrets.each { |s| expect(exposed).not_to include(s) }
@@ -48,7 +48,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       expect(modes.lines.map(&:chomp).uniq).to eq(['640 root:vcap'])
     end
 
-    it 'runs the server, supervisor and agent as vcap' do
+    it 'runs the server, supervisor and agent as vcap', :gate do
       users = lab.exec(0, 'sh', '-c', 'ps -o user= -C mariadbd,galera-start,galera-agent').out.split.uniq
       expect(users).to eq(['vcap'])
     end
@@ -56,7 +56,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
 
   describe 'after a crash' do
     # Covers: Q9, Q19
-    it 'monit restarts the member, which rejoins by IST instead of SST' do
+    it 'monit restarts the member, which rejoins by IST instead of SST', :gate do
       before = lab.mariadbd(1)
       log_offset = log(1, 'mariadb/mariadb.err.log').size
       write(0, 'before the crash')
@@ -65,7 +65,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       wait('a new mariadbd on mysql/1') { (now = lab.mariadbd(1)) && now != before }
       wait_healthy
       new_log = log(1, 'mariadb/mariadb.err.log')[log_offset..]
-      expect(new_log).to include('rsync IST completed on joiner').and(not_include('SST completed on joiner'))
+      expect(new_log).to include('mariabackup IST completed on joiner').and(not_include('SST completed on joiner'))
       expect_nothing_lost
     end
 
@@ -108,7 +108,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     # Covers: H17
-    it 'a new supervisor adopts the running mariadbd' do
+    it 'a new supervisor adopts the running mariadbd', :gate do
       before = lab.mariadbd(0)
       lab.exec(0, 'pkill', '-KILL', '-x', 'galera-start')
       wait('a new supervisor to adopt mariadbd') { supervisor(0)&.dig('child', 'start_mode') == 'adopted' }
@@ -121,7 +121,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
 
   describe 'leaving the cluster' do
     # Covers: Q4
-    it 'by drain leaves a primary component of two and a clean grastate.dat', :core do
+    it 'by drain leaves a primary component of two and a clean grastate.dat', :gate do
       expect(lab.drain(2).strip).to end_with('0')
       wait('a primary component of two') { [0, 1].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
       expect(grastate(2)).to include('seqno' => a_string_matching(/\A\d+\z/), 'uuid' => a_string_matching(/[1-9a-f]/))
@@ -134,7 +134,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       wait_healthy
     end
 
-    it 'by SIGTERM alone, as with --skip-drain, is graceful too' do
+    it 'by SIGTERM alone, as with --skip-drain, is graceful too', :gate do
       lab.monit(2, 'unmonitor', 'mariadb')
       lab.exec(2, 'pkill', '-TERM', '-x', 'galera-start')
       wait('mariadbd to exit') { lab.mariadbd(2).nil? }
@@ -145,9 +145,9 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     # Covers: K2, K5, K9, K11
-    it 'before SQL opens takes less than 30 s, although mariadbd ignores SIGTERM in that phase' do
+    it 'before SQL opens kills mariadbd at once, because it ignores SIGTERM in that phase', :gate do
       # The agents can reach each other but Galera cannot, so all members wait in PC recovery.
-      lab.instances.each { |i| close_group_port(i) }
+      lab.members.each { |i| close_group_port(i) }
       kill_all
       wait('mysql/1 to wait in PC recovery') { supervisor(1)&.then { |s| s['phase'] == 'starting' && s.dig('child', 'start_mode') == 'pc_recovery' } }
       wait('the health check to report port 4567 open and 3306 closed') { http(1, '/').last.start_with?('waiting-for-primary:') }
@@ -156,10 +156,10 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       sleep 3
       expect(lab.mariadbd(1)).to eq(pid), 'mariadbd obeyed SIGTERM, so this example proves nothing'
       expect(lab.drain(1).strip).to end_with('0')
-      expect(log(1, 'mariadb/drain.log').scan(/done after (\d+)/).flatten.last.to_i).to be < 30
+      expect(log(1).lines.grep(/ mariadbd\.(stopping|killed) /).last).to match(/mariadbd.stopping .*signal=SIGKILL/)
       expect(lab.exec(1, 'sh', '-c', 'pgrep -x mariadbd; pgrep wsrep_sst').out).to eq('')
     ensure
-      lab.instances.each { |i| open_group_port(i) }
+      lab.members.each { |i| open_group_port(i) }
       lab.monit(1, 'start', 'mariadb')
       wait_healthy(limit: 180)
     end
@@ -175,7 +175,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       '/tmp/member.yml'
     end
 
-    it 'names an unknown configuration key with its path' do
+    it 'names an unknown configuration key with its path', :gate do
       result = start('--config', changed_config { |c| c['timeouts']['stopp'] = '1s' }, '--detach')
       expect([result.status, result.err]).to match([2, a_string_including('timeouts', 'stopp', 'expected')])
     end
@@ -184,13 +184,13 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       expect(start('--config', 'x', '--no-such-thing').status).to eq(2)
     end
 
-    it 'prints nothing on stdout when drain fails, because BOSH takes an integer there as success' do
+    it 'prints nothing on stdout when drain fails, because BOSH takes an integer there as success', :gate do
       result = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-drain', '--config', changed_config { |c| c.delete('agents') }, 'job_shutdown', 'hash_unchanged')
       expect([result.status, result.out, result.err]).to match([2, '', a_string_including('agents')])
       expect(synced?(2)).to be(true)
     end
 
-    it 'ignores a second start' do
+    it 'ignores a second start', :gate do
       before = lab.mariadbd(2)
       result = start('--config', '/var/vcap/jobs/mariadb/config/member.yml', '--detach')
       expect([result.status, lab.mariadbd(2)]).to eq([0, before])

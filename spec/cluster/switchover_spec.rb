@@ -48,7 +48,7 @@ RSpec.describe 'planned switchover', type: :cluster do
     note, id = SecureRandom.hex(4), idle.query('SELECT CONNECTION_ID()').dig(0, 0)
     open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('#{note}')")
     move = Thread.new(&block)
-    wait('the idle session to be closed', 20) { !move.alive? || lab.persistent_client(from).query("SELECT ID FROM information_schema.PROCESSLIST WHERE ID = #{id}").empty? }
+    wait('the idle session to be closed') { !move.alive? || lab.persistent_client(from).query("SELECT ID FROM information_schema.PROCESSLIST WHERE ID = #{id}").empty? }
     expect(writers).not_to include(from)
     open.query('COMMIT')
     ledger << note
@@ -70,7 +70,7 @@ RSpec.describe 'planned switchover', type: :cluster do
     from, open = current_writer, connect('proxy/0')
     open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('too long')")
     expect(run_ctl(0, *%w[switchover --wait 1s])).to match([0, /still active: 1/])
-    expect { wait('the session to be killed', 20) { open.query('SELECT 1').empty? } }.to raise_error(Lab::Connection::Lost)
+    expect { wait('the session to be killed') { open.query('SELECT 1').empty? } }.to raise_error(Lab::Connection::Lost)
     expect(writers).not_to include(from)
   end
 
@@ -82,7 +82,7 @@ RSpec.describe 'planned switchover', type: :cluster do
     listed = ->(max_id) { JSON.parse(http(0, '/v1/close-sessions', method: 'POST', body: { max_session_id: max_id }).last).include?(id) }
     wait('the session to be idle') { value(0, "SELECT COMMAND FROM information_schema.PROCESSLIST WHERE ID = #{id}") == 'Sleep' }
     expect(listed.call(id)).to be(true)
-    wait('the session to be gone', 10) { !listed.call(0) }
+    wait('the session to be gone') { !listed.call(0) }
   ensure
     idle&.close
   end
@@ -99,7 +99,7 @@ RSpec.describe 'planned switchover', type: :cluster do
 
   it 'fails the health check of a Synced member that rejects queries' do
     rows(1, 'SET GLOBAL wsrep_reject_queries = ALL')
-    wait('the health check to report rejecting', 10) { http(1, '/', auth: false) == [503, 'rejecting'] }
+    wait('the health check to report rejecting') { http(1, '/', auth: false) == [503, 'rejecting'] }
   ensure
     rows(1, 'SET GLOBAL wsrep_reject_queries = NONE')
   end
@@ -220,7 +220,8 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(run_ctl(0, 'switchover', 'mysql/2').first).to eq(0)
     ask = "mariadb --no-defaults -h #{lab.address('proxy/0')} -u client -psecret -Nse 'SELECT @@wsrep_node_name'"
     # The clients queue up while HAProxy is suspended, so that it accepts them all at once.
-    at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; sleep 0.3; pkill -CONT -x haproxy; wait"
+    queued = "until ss -Hltn 'sport = :3306' | awk '{ n += $2 } END { exit n < 12 }'; do sleep 0.02; done"
+    at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; #{queued}; pkill -CONT -x haproxy; wait"
     expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql/2' => 72)
   end
 

@@ -9,7 +9,6 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
   def check(instance) = ctl(instance, 'upgrade-check').then { |result| [result.status, result.text] }
   def series = lab.members.map { |i| value(i, 'SELECT VERSION()')[/\d+\.\d+/] }
   def files = lab.exec(0, 'find', data_path(0), '-type', 'f', '-printf', '%p %C@\n').out
-  def step(what, &) = expect(with_client_load(what, &).longest_gap).to(be < ClusterSpec::MAX_FAILOVER_SECONDS)
 
   it 'reports blockers, and rejects an unsupported option before 11.8 opens the data' do
     wait('upgrade-check to report ready') { check(1) in [0, /Ready for MariaDB 11.8/] }
@@ -33,27 +32,27 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
     expect { lab.deploy(series: '10.11') }.to raise_error(/pre-start.*written by MariaDB 11.8/m)
     expect(files).to eq(opened)
     lab.exec(0, 'mv', '-T', data_path(0), "#{data_path(0)}.abandoned-11.8")
-    step('one member back to 10.11') { lab.start(0) }
+    without_outage('one member back to 10.11') { lab.start(0) }
   end
 
   it 'upgrades member by member with one rollback, replicates DDL identically across series, and never sends 11.8 data to 10.11' do
     rows(0, 'CREATE TABLE ledger.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO ledger.prices VALUES (7)')
     expect(check(0)).to match([3, /These tables have system versioning: ledger.prices/])
-    step('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }
+    without_outage('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }
     expect(series).to eq(%w[11.8 11.8 10.11])
     [0, 2].each do |on|
       rows(on, "CREATE TABLE ledger.t#{on} (name VARCHAR(9) PRIMARY KEY) CHARACTER SET utf8mb4")
       expect(lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; SHOW CREATE TABLE ledger.t#{on}") }.uniq.size).to eq(1)
       write(on, "on mysql/#{on}, between the series")
     end
-    step('a member that served on 11.8 rolls back by SST from the last 10.11 member') do
+    without_outage('a member that served on 11.8 rolls back by SST from the last 10.11 member') do
       expect { lab.deploy(series: '10.11') }.to raise_error(/pre-start.*written by MariaDB 11.8/m)
       lab.exec(0, 'mv', '-T', data_path(0), "#{data_path(0)}.abandoned-served")
       lab.start(0)
       expect(series).to eq(%w[10.11 11.8 10.11])
     end
     lab.deploy(series: '11.8', first: 2)
-    step('the last member is restarted and upgraded to 11.8') do
+    without_outage('the last member is restarted and upgraded to 11.8') do
       lab.restart(2, await: false)
       wait_detail(2, /all donors run MariaDB 11.8/)
       lab.deploy
@@ -67,7 +66,7 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
   end
 
   it 'replaces a lost disk by SST between 11.8 members, which still reserve the names of their files' do
-    step('one member loses its disk') { lab.recreate(2, lose_disk: true) }
+    without_outage('one member loses its disk') { lab.recreate(2, lose_disk: true) }
     expect(log(2, 'mariadb/mariadb.err.log')).to include('mariabackup SST completed on joiner')
     expect(value(2, 'SELECT id FROM ledger.prices')).to eq('7')
     expect(lab.sql(2, 'CREATE DATABASE undo001').err).to include('Incorrect database name')

@@ -48,7 +48,7 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     session = connect
     commit_on_writer_only
     stop = Thread.new { lab.agent(writer).drain }
-    wait('drain to report its wait', 20) { log(writer, 'mariadb/drain.log').match?(/Waiting for \S+ to catch up with #{writer}/) }
+    wait('drain to report its wait') { log(writer, 'mariadb/drain.log').match?(/Waiting for \S+ to catch up with #{writer}/) }
     expect([read_note, session.query('SELECT 1')]).to eq([[writer, '1'], [['1']]])
     locks.each_value(&:close)
     stop.join
@@ -101,7 +101,7 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
   it 'releases the connection of an idle client whose session was killed' do
     session = connect
     rows(writer, "KILL #{session.query('SELECT CONNECTION_ID()').dig(0, 0)}")
-    wait('HAProxy to close its socket', 10) { !lab.exec('proxy/0', 'ss', '-Htnp', 'sport = :3306').out.include?('haproxy') }
+    wait('HAProxy to close its socket') { !lab.exec('proxy/0', 'ss', '-Htnp', 'sport = :3306').out.include?('haproxy') }
   ensure
     session&.close
   end

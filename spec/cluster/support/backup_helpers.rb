@@ -21,7 +21,7 @@ module BackupHelpers
   def warning_codes = ctl(0, 'status').out.scan(/^warning (\w+)/).flatten
   def ledger_rows(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
   def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
-  def extra_store_entries(instance) = Dir.children(lab.vm(instance).vcap('store/mariadb')) - %w[data galera] + Dir[lab.vm(instance).vcap('store/mariadb.verifying/*')]
+  def extra_store_entries(instance) = Dir.children(lab.vm(instance).store('mariadb')) - %w[data galera] + Dir[lab.vm(instance).store('mariadb.verifying/*')]
 
   # Waits until the transaction with the GTID `last` is archived after the backup `after`, or else the newest. Returns its ID.
   def wait_archived(last = gtid, after: nil)
@@ -54,16 +54,18 @@ module BackupHelpers
     File.write(file, %({\n  "hmac": "#{OpenSSL::HMAC.hexdigest('SHA256', key, message)}",#{fields}))
   end
 
-  # Runs a backup command and sends it the signal once it prints `text`. Returns the result.
-  def signal_on_output(signal, text, instance, *arguments)
-    lab.exec(instance, 'bash', '-c', <<~SHELL, limit: 240)
-      coproc { exec #{RUN} #{arguments.shelljoin} 2>&1; }
-      run=$COPROC_PID
-      exec 3<&"${COPROC[0]}"
-      while read -r line; do echo "$line"; [[ $line == *#{text.shellescape}* ]] && kill -#{signal} $run; done <&3
-      wait -f $run
-    SHELL
-  end
+  # Runs a backup command, which gets the signal as it prints `text`. Returns the result.
+  def signal_on_output(signal, text, instance, *arguments) = run_with_signal_on_output(signal, text, instance, *RUN.split, *arguments)
 
   def kill_on_output(...) = expect(signal_on_output('KILL', ...).status).to eq(137)
+
+  # Holds the backup that `take` starts while the block runs, once it streams `file`. Returns the result of `take`.
+  def with_backup_held(instance, file = 'ibdata1', take: -> { backup(instance, 'take') })
+    with_backup_stream_held([instance], file) do |held|
+      run = Thread.new(&take)
+      wait("mariadb-backup to stream #{file}") { held.call.any? }
+      yield
+      run
+    end.value
+  end
 end

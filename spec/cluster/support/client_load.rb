@@ -4,8 +4,6 @@ require_relative '../../../ci/lab.d/ledger_writer'
 require_relative 'cluster_helpers'
 
 module ClusterSpec
-  # Upper bound on a client's wait during a failover: the proxy detects the failure, and the client reconnects.
-  MAX_FAILOVER_SECONDS = 12
   CLIENT_PROPERTIES = { 'mariadb.seeded_databases' => ['ledger'],
              'mariadb.seeded_users' => { 'client' => { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' } } }.freeze
 
@@ -29,10 +27,20 @@ module ClusterSpec
     stats
   end
 
-  # Deploys, and checks that the client never waits long, the cluster never shrinks to one member, and no TLS handshake fails.
+  # Like `with_client_load`, and checks for the events that make clients wait for a timeout or a restart: a member that stops other
+  # than gracefully or loses quorum, and a proxy without a healthy member. `ci/bench pauses` measures how long clients do wait.
+  def without_outage(what, &block)
+    tails = ->(job, file) { lab.instances_with_job(job).map { |i| Lab::LogTail.new(lab.vm(i), file) } }
+    logs = tails.call('mariadb', Lab::LogTail::SUPERVISOR) + tails.call('proxy', 'proxy/haproxy.log')
+    with_client_load(what, &block)
+    outages = logs.flat_map { |it| it.read.lines }.grep(/ (mariadbd\.crashed|mariadbd\.killed|leave\.isolated|quorum\.lost) |backend members has no server available/)
+    expect(outages).to eq([]), "#{what}:\n#{outages.join}"
+  end
+
+  # Deploys, and checks that there is no outage, the cluster never shrinks to one member, and no TLS handshake fails.
   def deploy_under_load(what, ops)
     before, handshakes = lab.members.to_h { |i| [i, log(i).lines.size] }, failed_handshakes
-    expect(with_client_load(what) { lab.deploy(ops: ops) }.longest_gap).to be < MAX_FAILOVER_SECONDS
+    without_outage(what) { lab.deploy(ops: ops) }
     lab.members.each { |i| expect(log(i).lines.drop(before[i]).join.scan(/view.changed .*primary=true size=1/)).to eq([]), "#{what}: the cluster shrank to #{i} alone" }
     expect(failed_handshakes - handshakes).to eq([]), "#{what}: #{(failed_handshakes - handshakes).join}"
   end

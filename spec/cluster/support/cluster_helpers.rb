@@ -7,9 +7,13 @@ require 'socket'
 require 'yaml'
 require_relative '../../../ci/lab.d/lab'
 require_relative '../../../ci/lab.d/log_tail'
+require_relative 'failpoints'
 
 # Helpers for specs that run against a lab cluster. Every wait has a timeout and a label that names the awaited event.
 module ClusterSpec
+  include Failpoints
+
+  DEFAULT = Lab::OpsFiles.default.freeze
   SMALL = Lab::OpsFiles.minimal.freeze
   SMALL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
   SMALL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
@@ -19,6 +23,7 @@ module ClusterSpec
   # the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own setup of the lab.
   def self.with_lab(context, name, rebuild_on_failure: true, **options)
     context.before(:context) do
+      ClusterSpec.require_default_manifest(options) if self.class.descendant_filtered_examples.any? { |it| it.metadata[:gate] }
       @lab = Lab.new(name)
       @lab.down
       @lab.up(**options)
@@ -41,6 +46,12 @@ module ClusterSpec
       @lab&.down
     end
     context.attr_reader :lab
+  end
+
+  # The gate tests what the release ships. Its labs may add jobs to the default manifest, but not take anything away.
+  def self.require_default_manifest(options)
+    removals = options.fetch(:ops) - Lab::OpsFiles.default('backup', 'backup-binlogs', 'smoke-tests')
+    raise "examples tagged :gate need the default manifest, not #{removals} or nodes: #{options[:nodes].inspect}" if removals.any? || options[:nodes]
   end
 
   def wait(what, limit = 90, &block) = Lab.wait(what, limit, pause: 0.2, &block)
@@ -86,7 +97,7 @@ module ClusterSpec
   def with_supervisor_status_on_timeout(instances)
     yield
   rescue Lab::Error => e
-    statuses = instances.map { |i| "#{i}: #{supervisor(i)&.values_at('phase', 'detail')&.join(': ')&.slice(0, 250) || 'no supervisor'}" }
+    statuses = instances.map { |i| "#{i}: #{supervisor(i)&.values_at('phase', 'detail')&.join(': ') || 'no supervisor'}" }
     raise e.exception([e.message, *statuses].join("\n"))
   end
 
@@ -150,20 +161,26 @@ module ClusterSpec
     end
   end
 
-  # Returns the agent's user name and password, from a file that only root and vcap can read.
-  def credentials(instance)
-    config = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/galera-agent/config/galera-agent.yml').out)
-    [config['username'], config['password']]
-  end
+  def agent_config(instance) = JSON.parse(File.read(lab.vm(instance).job_file('galera-agent', 'config/galera-agent.yml')))
+  def credentials(instance) = agent_config(instance).values_at('username', 'password')
 
-  # Calls the agent's API and returns [status, body].
+  # Calls the agent's API, over TLS if the agent requires it, and returns [status, body].
   def http(instance, path, method: 'GET', body: nil, auth: true, from: instance, limit: 10)
     command = ['curl', '--silent', '--show-error', '--max-time', (limit * Lab::TIMEOUT_FACTOR).to_s, '-X', method, '-w', '\n%{http_code}']
     command += ['-u', credentials(from).join(':')] if auth
     command += ['-H', 'Content-Type: application/json', '-d', body.is_a?(String) ? body : JSON.dump(body)] if body
-    result = lab.exec(from, *command, "http://#{lab.address(instance)}:9200#{path}", limit: limit + 5)
+    result = lab.exec(from, *command, *agent_url(instance, path), limit: limit + 5)
     *lines, status = result.out.lines
     [status.to_i, lines.join.chomp]
+  end
+
+  # Returns curl's arguments for a path on the agent.
+  def agent_url(instance, path)
+    tls = agent_config(instance)['tls']
+    return ["http://#{lab.address(instance)}:9200#{path}"] if tls.nil? || tls['allow_plaintext']
+    dir = File.dirname(tls.fetch('certificate'))
+    client = tls['client_ca'] ? %W[--cert #{dir}/client.pem --key #{dir}/client.key] : []
+    [*client, '--cacert', "#{dir}/ca.pem", '--resolve', "galera-agent:9200:#{lab.address(instance)}", "https://galera-agent:9200#{path}"]
   end
 
   # Returns the agent's metrics without the labels that every sample has.
@@ -193,7 +210,9 @@ module ClusterSpec
   end
 
   def wait_phase(instance, phase, limit = 60)
-    wait("#{instance} to be #{phase} (#{supervisor(instance)&.fetch('detail', nil)})", limit) { supervisor(instance)&.fetch('phase', nil) == phase }
+    with_supervisor_status_on_timeout([instance]) do
+      wait("#{instance} to be #{phase}", limit) { supervisor(instance)&.fetch('phase', nil) == phase }
+    end
   end
 
   def errand(instance = nil) = lab.run_errand('bootstrap', instance: instance)
@@ -203,7 +222,7 @@ module ClusterSpec
 
   # Removes gvwstate.dat, as after restoring disks from snapshots, so that PC recovery is impossible.
   def remove_saved_views(instances = lab.members)
-    instances.each { |i| lab.exec(i, 'rm', '-f', '/var/vcap/store/mariadb/data/gvwstate.dat') }
+    instances.each { |i| lab.vm(i).with_disk { |disk| FileUtils.rm_f("#{disk}/mariadb/data/gvwstate.dat") } }
   end
 
   # Sends SIGKILL to mariadbd on all members at once.
@@ -261,14 +280,6 @@ module ClusterSpec
   end
 
   def with_program_wrapper(...) = lab.with_program_wrapper(...)
-
-  # Waits until `text` appears in `log`, then suspends mariadb-backup on this VM while the block runs.
-  def with_mariadb_backup_paused(instance, log, text)
-    expect(lab.exec(instance, 'sh', '-c', 'until grep -qsF "$0" "$1"; do sleep 0.1; done; pkill -STOP -x mariadb-backup', text, log)).to be_ok
-    yield
-  ensure
-    lab.exec(instance, 'pkill', '-CONT', '-x', 'mariadb-backup')
-  end
 
   # Partitions a running member from the others and waits until they form a primary component without it.
   def isolate_and_wait(instance)
@@ -347,17 +358,10 @@ module ClusterSpec
   end
 
   # Expects a joint bootstrap: each member starts exactly once, from a synthetic gvwstate.dat. The block recovers the cluster and
-  # returns the start modes. If the members do not connect in time, one bootstraps alone; CPU starvation can cause that, so one
-  # retry is allowed. Returns the number of attempts.
+  # returns the start modes.
   def expect_joint_bootstrap
-    attempts = []
-    until attempts.last == ['JointBootstrap'] * lab.members.size
-      expect(attempts.size).to be < 2, attempts.inspect
-      break if attempts.size == 2 # under :aggregate_failures the expectation above does not raise
-      attempts << yield
-    end
+    expect(yield).to eq(['JointBootstrap'] * lab.members.size)
     expect_nothing_lost
-    attempts.size
   end
 
   # Crashes all members and removes their saved views. All positions stay known, so a joint bootstrap must follow.
@@ -384,7 +388,9 @@ module ClusterSpec
 
   # Waits until the supervisor's status detail, which says what it waits for and why, matches `pattern`.
   def wait_detail(instance, pattern, limit = 60)
-    wait("the status of #{instance} to match #{pattern.inspect} (#{supervisor(instance)&.fetch('detail', nil)})", limit) { supervisor(instance)&.fetch('detail', '')&.match?(pattern) }
+    with_supervisor_status_on_timeout([instance]) do
+      wait("the status of #{instance} to match #{pattern.inspect}", limit) { supervisor(instance)&.fetch('detail', '')&.match?(pattern) }
+    end
   end
 
   # Returns the size of the member's persisted last view, or nil if the supervisor has not seen the member catch up in that view.

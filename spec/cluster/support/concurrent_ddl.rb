@@ -9,9 +9,8 @@ module ConcurrentDdl
             database.('ch_late', 'old'), database.('ch_stays', 'stays'), table.('ch_stays.engine', 'old', 'Aria')].join('; ')
   # Run this on the member being copied: a table that was never flushed to its file is copied last, as a new table.
   FLUSH = 'SET SESSION wsrep_sync_wait=1; SELECT a FROM ch_stays.t; FLUSH TABLES ch_again.t, ch_again.gone, ch_from.t, ch_late.t FOR EXPORT'
-  # mariadb-backup logs the first text once it has copied the table to be moved, and the second at the end if the table moved
-  # afterwards.
-  COPIED_LOG_TEXT, MOVED_LOG_TEXT = 'Streaming ./ch_from/t.ibd', 'ch_from/t.ren'
+  # The file of the table to be moved, and what mariadb-backup logs at the end if the table moved after it had opened that file.
+  MOVED_FILE, MOVED_LOG_TEXT = 'ch_from/t.ibd', 'ch_from/t.ren'
   DURING_COPY = ['DROP DATABASE ch_again', database.('ch_again', 'again'), 'CREATE VIEW ch_again.v AS SELECT a FROM ch_again.t',
                'CREATE DATABASE ch_to; RENAME TABLE ch_from.t TO ch_to.t; DROP DATABASE ch_from',
                'DROP TABLE ch_stays.engine', table.('ch_stays.engine', 'engine'),

@@ -7,15 +7,16 @@ module Failpoints
   # A bash condition for `with_program_held`. It is true for a mariadbd that is to serve, and false for position recovery.
   SERVER_START = '$* == *--init-file*'
 
-  # Copies stdin to stdout, and runs a command once a text has passed. The pipe is reduced to one page (1031 is F_SETPIPE_SZ), so
-  # the writer blocks within the file that contains the text.
+  # Copies stdin to stdout, and runs a command when a text arrives.
   STREAM_FILTER = <<~'PERL'
-    ($text, $hold) = @ARGV; $| = 1; fcntl(STDIN, 1031, 4096) or die $!;
+    ($text, $hold) = @ARGV; $| = 1;
     while (sysread(STDIN, $block, 4096)) {
       if ($hold && index($previous . $block, $text) >= 0) { system($hold); $hold = '' }
       print $previous = $block;
     }
   PERL
+  # Reduces the pipe on stdout to one page (1031 is F_SETPIPE_SZ), so that the writer cannot run ahead of the filter.
+  SHRINK_PIPE = "perl -e 'fcntl(STDOUT, 1031, 4096) or die $!'"
 
   # While the block runs, a MariaDB program waits before it starts on these members, if the bash condition `only` is true. The block
   # gets a lambda that returns the members on which the program is waiting.
@@ -25,7 +26,7 @@ module Failpoints
 
   # Like `with_program_held`, but mariadb-backup runs until it has begun to stream the file whose path contains `file`.
   def with_backup_stream_held(instances, file, &block)
-    filtered = ->(hold) { "[[ $* == *--backup* ]] && exec > >(#{['perl', '-e', STREAM_FILTER, file, hold].shelljoin})" }
+    filtered = ->(hold) { "[[ $* == *--backup* ]] && exec > >(#{['perl', '-e', STREAM_FILTER, file, hold].shelljoin}) && #{SHRINK_PIPE}" }
     with_hold(instances, 'mariadb-backup', filtered, &block)
   end
 

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Needs three members and works with either SST method: the SST script also runs for an IST, and Galera zeroes grastate.dat first.
+# Needs three members. The SST script also runs for an IST, and Galera zeroes grastate.dat first.
 RSpec.shared_examples 'an interrupted IST' do
   def sst_count = [0, 1].sum { |i| log(i, 'mariadb/mariadb.err.log').scan(/(?:Running: '|on DONOR side \()wsrep_sst_\w+ --role 'donor'(?!.*--bypass)/).size }
 
@@ -17,8 +17,7 @@ RSpec.shared_examples 'an interrupted IST' do
 
   # Stalls the joiner before its SST script starts, so that no donor is waiting for it.
   def stall_joiner_before_transfer
-    script = "wsrep_sst_#{value(0, 'SELECT @@wsrep_sst_method')}"
-    with_program_wrapper(2, script, 'touch /tmp/requested; sleep 600') do
+    with_program_wrapper(2, 'wsrep_sst_mariabackup', 'touch /tmp/requested; sleep infinity') do
       lab.start(2, await: false)
       wait('mysql/2 to request a state transfer') { lab.exec(2, 'rm', '/tmp/requested').ok? }
     end
@@ -37,7 +36,7 @@ RSpec.shared_examples 'an interrupted IST' do
     expect(lab.exec(2, 'test', '-e', prepared)).to be_ok
   end
 
-  it 'needs no SST when the VM is recreated during the IST and loses its logs' do
+  it 'needs no SST when the VM is recreated during the IST and loses its logs', :gate do
     expect_no_sst do
       lab.close_port(2, 4568)
       lab.start(2, await: false)
@@ -63,14 +62,15 @@ RSpec.shared_examples 'an interrupted IST' do
   end
 
   # Covers: R3
-  it 'is aborted within 5 s when the component loses quorum, and needs no SST' do
+  it 'is aborted when the component loses quorum, without waiting for a donor, and needs no SST' do
     expect_no_sst do
       stall_joiner_before_transfer
       [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
-      decided = log(2).scan('start.decided').size
+      before = log(2).size
       lab.kill_together(0, 1)
       wait('Galera on mysql/2 to report non-Primary') { log(2, 'mariadb/mariadb.err.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no'] }
-      wait('the supervisor to choose a start mode again', 5) { log(2).scan('start.decided').size > decided }
+      aborted = wait('the supervisor to choose a start mode again') { log(2)[before..][/mariadbd\.stopping.*start\.decided/m] }
+      expect(aborted).to include('the primary component that this member was joining is gone')
       start_all
     end
   end

@@ -229,7 +229,7 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     results = lab.run_errand('smoke-tests')
     expect(results.keys).to eq(lab.members)
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/0'].out).to include("proxy/1 (#{dns_name('proxy/1')}:3306): test row written and read back on #{current_writer}", "mysql/2 (#{dns_name('mysql/2')}:3306): replicated")
+    expect(results['mysql/0'].text).to include("proxy/1 (#{dns_name('proxy/1')}:3306): test row written and read back on #{current_writer}", "mysql/2 (#{dns_name('mysql/2')}:3306): replicated")
     expect(results['mysql/0'].text).to include('The cluster is serving: wrote through 2 of 2 endpoints, and read each write on 3 of 3 members.')
     wait('the smoke test tables to be dropped') { value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0' }
   end
@@ -243,7 +243,7 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     wait('proxy/1 to be down') { health('proxy/1') == ' 000' }
     result = lab.run_errand('smoke-tests', instance: current_writer).values.first
     expect(result.status).to eq(1)
-    expect(result.out).to match(/#{gone} \(.*\): FAILED: could not connect/).and match(%r{^proxy/1 \(.*\): FAILED: could not connect}).and include("proxy/0 (#{dns_name('proxy/0')}:3306): test row written")
+    expect(result.text).to match(/#{gone} \(\S+\): FAILED: could not connect/).and match(%r{proxy/1 \(\S+\): FAILED: could not connect}).and include("proxy/0 (#{dns_name('proxy/0')}:3306): test row written")
     expect(result.err).to match(/5 of 8 checks failed.*bosh run-errand diagnose --instance #{current_writer}/)
     lab.monit('proxy/1', 'start', 'proxy')
     start_all([gone])

@@ -278,6 +278,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
     it 'repeats a pc.bootstrap that Galera drops because a member of the view has just gone silent' do
       write(2, 'before a promotion is dropped')
       expect_nothing_lost
+      # mariadb-upgrade changes the general log's settings.
+      wait_post_sync_done
       lab.members.each { |i| close_group_port(i) }
       wait('all members to be non-Primary') { lab.members.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
       lab.monit(0, 'unmonitor', 'mariadb')
@@ -291,15 +293,15 @@ RSpec.describe 'automatic recovery', type: :cluster do
       # With these timeouts the silent member stays in the view, and a pc.bootstrap stays undelivered.
       set_options.call(%w[evs.inactive_timeout=PT20M evs.suspect_timeout=PT10M])
       close_group_port(1)
-      logs = [1, 2].map { |i| Lab::LogTail.new(lab.vm(i), Lab::LogTail::SERVER) }
-      text = +''
-      wait_logged = ->(line) { wait("Galera to log #{line.inspect}") { (text << logs.map(&:read).join).include?(line) } }
+      [1, 2].each { |i| rows(i, "SET GLOBAL general_log_file = '/tmp/queries.log', GLOBAL general_log = ON") }
+      # The coordinator promotes a member without mysql/0 once it has waited in vain for that server.
       with_program_held([0], 'mariadbd', only: Failpoints::SERVER_START) do
         start_all([0])
-        wait_logged.call('sending PC bootstrap message')
+        promoted = wait('a second pc.bootstrap') { [1, 2].find { |i| File.binread(lab.vm(i).path('/tmp/queries.log')).scan('pc.bootstrap=YES').size >= 2 } }
+        [1, 2].each { |i| rows(i, 'SET GLOBAL general_log = OFF') }
         set_options.call(configured)
-        wait_logged.call('Dropping bootstrap install in TRANS state')
-        wait('the promotion') { [1, 2].any? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
+        wait('Galera to drop the requests') { log(promoted, 'mariadb/mariadb.err.log').include?('Dropping bootstrap install in TRANS state') }
+        wait('the promotion') { wsrep(promoted, 'cluster_status') == 'Primary' }
       end
       open_group_port(1)
       wait_healthy

@@ -75,7 +75,7 @@ impl CertificateWatcher {
     }
 }
 
-fn hash_files(files: &[PathBuf]) -> u64 {
+pub(crate) fn hash_files(files: &[PathBuf]) -> u64 {
     let mut hasher = DefaultHasher::new();
     files.iter().for_each(|file| fs::read(file).ok().hash(&mut hasher));
     hasher.finish()

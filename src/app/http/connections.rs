@@ -36,7 +36,7 @@ const MAX_CONNECTIONS: usize = 128;
 const MAX_ANONYMOUS_PER_SOURCE: usize = 16;
 /// Maximum number of authenticated connections. Below `MAX_CONNECTIONS`, to leave slots for health checks.
 const MAX_AUTHENTICATED: usize = 96;
-/// Timeout for a client's TLS handshake, and for reading its request headers.
+/// Timeout for a client's TLS handshake, and for reading its request headers. Also closes an idle connection.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum lifetime of a connection that has not authenticated.
 const ANONYMOUS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -201,6 +201,7 @@ async fn serve_connection(
     auth: ConnectionAuth,
 ) {
     let _ = stream.set_nodelay(true);
+    let was_reloaded = acceptor.as_ref().map(TlsOrPlaintextAcceptor::watch_for_reload);
     let accepted = match acceptor {
         None => Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream))),
         Some(acceptor) => {
@@ -217,9 +218,11 @@ async fn serve_connection(
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(auth.clone());
         let (pending, auth) = (routes.call(request), auth.clone());
+        // The client must make a new handshake, in which both sides verify the other against the current files.
+        let has_old_certificates = was_reloaded.as_ref().is_some_and(|was_reloaded| was_reloaded());
         async move {
             let mut response: Response<Body> = pending.await?;
-            if !auth.is_authenticated() {
+            if !auth.is_authenticated() || has_old_certificates {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             Ok::<_, std::convert::Infallible>(response)

@@ -5,6 +5,8 @@
 //! - [`responses`]: JSON and error responses.
 
 pub mod auth;
+#[cfg(test)]
+mod connection_reuse_tests;
 pub mod connections;
 pub mod credentials;
 pub mod responses;

@@ -41,6 +41,13 @@ impl TlsOrPlaintextAcceptor {
         Ok(TlsOrPlaintextAcceptor { tls, also_plain: files.allow_plaintext, requires_client_certificate })
     }
 
+    /// Returns a function that reports whether the certificates have been reloaded since this call.
+    pub(crate) fn watch_for_reload(&self) -> impl Fn() -> bool + use<> {
+        let mut tls = self.tls.clone();
+        tls.mark_unchanged();
+        move || tls.has_changed().unwrap_or(false)
+    }
+
     /// Accepts a connection as TLS or plaintext, depending on its first byte. No HTTP request starts like a TLS
     /// handshake.
     pub(crate) async fn accept(

@@ -19,10 +19,10 @@ use super::connections::serve_connections;
 use super::tls::TlsOrPlaintextAcceptor;
 
 /// Temporary CAs and certificates for one test.
-struct TestCertificates(tempfile::TempDir);
+pub(super) struct TestCertificates(tempfile::TempDir);
 
 impl TestCertificates {
-    fn new() -> TestCertificates {
+    pub(super) fn new() -> TestCertificates {
         let files = TestCertificates(tempfile::tempdir().unwrap());
         for authority in ["ca", "other"] {
             files.openssl(&format!("-subj /CN={authority} -keyout {authority}.key -out {authority}.pem"));
@@ -39,18 +39,18 @@ impl TestCertificates {
         files
     }
 
-    fn openssl(&self, options: &str) {
+    pub(super) fn openssl(&self, options: &str) {
         let kind = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2";
         let options = kind.split_whitespace().chain(options.split_whitespace());
         let output = Command::new("openssl").args(options).current_dir(self.0.path()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         Path::new(self.0.path()).join(name)
     }
 
-    fn acceptor(&self, allow_plaintext: bool, client_ca: bool) -> Option<TlsOrPlaintextAcceptor> {
+    pub(super) fn acceptor(&self, allow_plaintext: bool, client_ca: bool) -> Option<TlsOrPlaintextAcceptor> {
         let (certificate, private_key) = (self.path("server.pem"), self.path("server.key"));
         let client_ca = client_ca.then(|| self.path("ca.pem"));
         Some(
@@ -70,7 +70,7 @@ impl TestCertificates {
         })
     }
 
-    fn mutual_client_tls(&self) -> Option<AgentClientTls> {
+    pub(super) fn mutual_client_tls(&self) -> Option<AgentClientTls> {
         let (certificate, private_key) = (Some(self.path("client.pem")), Some(self.path("client.key")));
         self.client_tls(false).map(|tls| AgentClientTls { certificate, private_key, ..tls })
     }

@@ -179,7 +179,10 @@ impl DefinitionMonitor {
         request: &DefinitionsRequest,
         comparison_context: &str,
     ) -> Vec<DefinitionsResponse> {
-        let client = AgentClient::from_config(&self.config);
+        let client = match request {
+            DefinitionsRequest::UnlessTotal(_) => AgentClient::from_config(&self.config).with_connection_reuse(),
+            DefinitionsRequest::Reread(_) => AgentClient::from_config(&self.config),
+        };
         let ask = |peer: &&Member| {
             let response: DefinitionsResponse = client.post_with_timeout(peer, ROUTE, request, REQUEST_TIMEOUT).ok()?;
             (response.member == peer.name && response.comparison_context == comparison_context).then_some(response)

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -14,7 +15,9 @@ use reqwest::redirect::Policy;
 use reqwest::{Certificate, Identity, RequestBuilder, Response, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::runtime::{Builder, Runtime};
 
+use super::connection_pool::{self, PoolKey};
 use super::routes::{self, ARBITRATOR, AcceptedResponse, ErrorResponse};
 use super::tls;
 use crate::config::{AgentClientConfig, AgentClientTls, MemberConfig, Secret};
@@ -24,7 +27,7 @@ use crate::ports::probe_port_async;
 impl AgentClient {
     /// Fetches each member's maintenance records concurrently. The results are in the order of `members`.
     pub fn fetch_maintenance_records(&self, members: &[&Member]) -> Vec<Result<LocalMaintenanceRecords>> {
-        self.get_from_all(members, routes::MAINTENANCE)
+        self.with_connection_reuse().get_from_all(members, routes::MAINTENANCE)
     }
 }
 
@@ -33,6 +36,9 @@ impl AgentClient {
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Response time after which an agent counts as slow, and the member's Galera port is probed in parallel.
 const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
+/// Time in which an agent must respond on a reused connection. Counts against `CONNECT_TIMEOUT`, so that a powered-off
+/// VM is detected as quickly as without reuse.
+const REUSE_TIMEOUT: Duration = Duration::from_millis(250);
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 
 /// Client for the agent API of every member in a cluster.
@@ -41,16 +47,26 @@ pub struct AgentClient {
     agents: AgentClientConfig,
     timeout: Duration,
     galera_port: u16,
+    reuses_connections: bool,
 }
 
 impl AgentClient {
     /// Creates a client that applies `timeout` to each request.
     pub fn new(agents: &AgentClientConfig, timeout: Duration, galera_port: u16) -> AgentClient {
-        AgentClient { agents: agents.clone(), timeout, galera_port }
+        AgentClient { agents: agents.clone(), timeout, galera_port, reuses_connections: false }
     }
 
     pub fn from_config(config: &MemberConfig) -> AgentClient {
         AgentClient::new(&config.agents, config.timeouts.agent, config.mariadb.galera_port)
+    }
+
+    /// Returns a client that keeps its connections open, and shares them with the rest of the process.
+    ///
+    /// If a reused connection fails or is slow, the request is sent again on a new one, and only that result counts. A
+    /// stale connection therefore never makes an agent unreachable. Use this client only for requests that change
+    /// nothing, and that the agent answers at once.
+    pub fn with_connection_reuse(&self) -> AgentClient {
+        AgentClient { reuses_connections: true, ..self.clone() }
     }
 
     /// Returns the agent passwords, so that callers can redact them from output.
@@ -93,7 +109,7 @@ impl AgentClient {
     /// Polls the members for their agents' cached observations, which are usually about a second old. This is cheap for
     /// the agents because it triggers no new probes.
     pub fn poll_cached_observations(&self, members: &[&Member]) -> Vec<PeerStatus> {
-        self.poll_route(members, &format!("{}?{}", routes::OBSERVATION, routes::QUERY_LATEST))
+        self.with_connection_reuse().poll_route(members, &format!("{}?{}", routes::OBSERVATION, routes::QUERY_LATEST))
     }
 
     fn poll_route(&self, members: &[&Member], route: &str) -> Vec<PeerStatus> {
@@ -211,7 +227,8 @@ impl AgentClient {
     }
 
     pub fn poll_arbitrators(&self, arbitrators: &[Arbitrator]) -> Vec<ArbitratorPollResult> {
-        block_on(join_all(arbitrators.iter().map(|arbitrator| self.poll_arbitrator(arbitrator)))).unwrap_or_default()
+        let client = self.with_connection_reuse();
+        block_on(join_all(arbitrators.iter().map(|arbitrator| client.poll_arbitrator(arbitrator)))).unwrap_or_default()
     }
 
     async fn poll_arbitrator(&self, arbitrator: &Arbitrator) -> ArbitratorPollResult {
@@ -294,14 +311,35 @@ impl AgentClient {
         let started_at = Instant::now();
         let address = dns::resolve(&member.address, self.agents.port, timeout.min(CONNECT_TIMEOUT)).await?;
         let remaining = || timeout.saturating_sub(started_at.elapsed());
-        let (client, url) = build_client_and_url(self.agents.tls.as_ref(), member, address, route, remaining())?;
-        let result = self.send_authenticated(request(&client, url)).await;
-        match (&self.agents.tls, result) {
-            (Some(tls), Err(e)) if tls.allow_plaintext && is_plaintext_response(&e) => {
-                let (client, url) = build_client_and_url(None, member, address, route, remaining())?;
-                self.send_authenticated(request(&client, url)).await
+        let send = |client: &reqwest::Client, tls| {
+            self.send_authenticated(request(client, build_url(tls, member, address, route)).timeout(remaining()))
+        };
+        let tls = self.agents.tls.as_ref();
+        let pool_key = self.reuses_connections.then(|| PoolKey::new(url_host(tls, member), address, tls));
+        let mut connect_timeout = CONNECT_TIMEOUT;
+        if let Some(key) = &pool_key
+            && let Some(client) = connection_pool::find_client(key)
+        {
+            let sent_at = Instant::now();
+            if let Ok(Ok(response)) = tokio::time::timeout(REUSE_TIMEOUT, send(&client, tls)).await {
+                return Ok(response);
             }
-            (_, result) => result,
+            connection_pool::remove_client(key);
+            connect_timeout -= sent_at.elapsed().min(REUSE_TIMEOUT);
+        }
+        let client = build_client(tls, member, address, connect_timeout.min(remaining()))?;
+        match send(&client, tls).await {
+            Ok(response) => {
+                if let Some(key) = pool_key {
+                    connection_pool::insert_client(key, client);
+                }
+                Ok(response)
+            }
+            // This connection is not kept, so that HTTPS is used as soon as the agent offers it.
+            Err(e) if tls.is_some_and(|tls| tls.allow_plaintext) && is_plaintext_response(&e) => {
+                send(&build_client(None, member, address, connect_timeout.min(remaining()))?, None).await
+            }
+            Err(e) => Err(e),
         }
     }
 
@@ -324,29 +362,36 @@ impl AgentClient {
     }
 }
 
-fn build_client_and_url(
+fn build_client(
     tls: Option<&AgentClientTls>,
     member: &Member,
     address: SocketAddr,
-    route: &str,
-    timeout: Duration,
-) -> Result<(reqwest::Client, String)> {
+    connect_timeout: Duration,
+) -> Result<reqwest::Client> {
     tls::install_crypto_provider();
     // Ignore proxy environment variables, trust only the configured CA (the system roots are not loaded), and follow no
     // redirects, which could leak the password.
     let builder = reqwest::Client::builder()
-        .timeout(timeout)
-        .connect_timeout(timeout.min(CONNECT_TIMEOUT))
+        .connect_timeout(connect_timeout)
         .no_proxy()
         .redirect(Policy::none())
-        .tls_certs_only([]);
-    // All agent certificates share one server name, so resolve that name to the member's address.
-    let (scheme, host, builder) = match tls {
-        None => ("http", member.address.as_str(), builder),
-        Some(tls) => ("https", tls.server_name.as_str(), with_tls(builder, tls)?),
+        .tls_certs_only([])
+        .resolve(url_host(tls, member), address);
+    let builder = match tls {
+        None => builder,
+        Some(tls) => with_tls(builder, tls)?,
     };
-    let url = format!("{scheme}://{}:{}{route}", bracket_ipv6(host), address.port());
-    Ok((builder.resolve(host, address).build()?, url))
+    Ok(builder.build()?)
+}
+
+/// Returns the host name in the URLs of a member's agent. All agent certificates share one server name.
+fn url_host<'a>(tls: Option<&'a AgentClientTls>, member: &'a Member) -> &'a str {
+    tls.map_or(&member.address, |tls| &tls.server_name)
+}
+
+fn build_url(tls: Option<&AgentClientTls>, member: &Member, address: SocketAddr, route: &str) -> String {
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    format!("{scheme}://{}:{}{route}", bracket_ipv6(url_host(tls, member)), address.port())
 }
 
 fn with_tls(builder: reqwest::ClientBuilder, files: &AgentClientTls) -> Result<reqwest::ClientBuilder> {
@@ -446,14 +491,15 @@ async fn parse_response<A: DeserializeOwned>(mut response: Response) -> Result<A
     })
 }
 
-/// Runs a future to completion on the current thread, in a temporary Tokio runtime.
+/// Runs a future to completion on the current thread. One background thread per process drives the connections, so
+/// that they outlive the call.
 pub fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("could not create the async runtime")?;
-    let output = runtime.block_on(future);
-    // Do not wait for blocking tasks whose results are no longer needed.
-    runtime.shutdown_background();
-    Ok(output)
+    static RUNTIME: OnceLock<Runtime> = OnceLock::new();
+    if let Some(runtime) = RUNTIME.get() {
+        return Ok(runtime.block_on(future));
+    }
+    // A failure is not stored, because a lack of file descriptors may pass.
+    let built = Builder::new_multi_thread().worker_threads(1).thread_name("agent-client").enable_all().build();
+    let runtime = built.context("could not create the async runtime")?;
+    Ok(RUNTIME.get_or_init(|| runtime).block_on(future))
 }

@@ -5,6 +5,7 @@
 //! - Certificates: [`tls`].
 
 pub mod client;
+mod connection_pool;
 pub mod coordinator_commands;
 pub mod proxy_drain;
 pub mod routes;

@@ -251,13 +251,10 @@ impl SqlProberWithFallbackConnection {
 /// Returns the wsrep status, and whether clients have exhausted `max_connections`. MariaDB reserves one extra
 /// connection for administrators, so a successful admin connection does not show that clients can connect.
 fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatus>, bool)> {
-    // SHOW statements work without quorum, whereas a table query fails with error 1047.
+    // SHOW statements and a SELECT without a table work without quorum, whereas a table query fails with error 1047.
     let rows: Vec<(String, String)> = connection
         .query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name = 'Threads_connected'")?;
-    let variables: Vec<(String, String)> = connection.query(
-        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' \
-         OR Variable_name IN ('read_only', 'max_connections', 'version')",
-    )?;
+    let variables = query_probed_variables(connection)?;
     // If a name is both a variable and a status value, the status value wins.
     let rows: BTreeMap<String, String> = variables.into_iter().chain(rows).collect();
     let number = |name: &str| rows.get(name).and_then(|n| n.parse::<u64>().ok());
@@ -267,6 +264,25 @@ fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatu
         .is_some_and(|(connected, max_connections)| connected > max_connections);
     let read_only = rows.get("read_only").is_some_and(|value| value == "ON");
     Ok((WsrepStatus::from_rows(&rows, read_only), at_connection_limit))
+}
+
+/// Returns the global variables that a probe needs, with the names and values of `SHOW GLOBAL VARIABLES`. That statement
+/// sorts all variables, and takes ten times the CPU time.
+fn query_probed_variables(connection: &mut Conn) -> mysql::Result<Vec<(String, String)>> {
+    // With a global `wsrep_sync_wait`, the SELECT would wait for the appliers.
+    let statement = "SET STATEMENT wsrep_sync_wait = 0 FOR SELECT \
+        IF(@@global.read_only, 'ON', 'OFF') AS read_only, \
+        IF(@@global.wsrep_on, 'ON', 'OFF') AS wsrep_on, \
+        IF(@@global.wsrep_desync, 'ON', 'OFF') AS wsrep_desync, \
+        @@global.wsrep_reject_queries AS wsrep_reject_queries, \
+        @@global.wsrep_provider_options AS wsrep_provider_options, \
+        @@global.max_connections AS max_connections, \
+        @@global.version AS version LIMIT 1";
+    let row: Option<mysql::Row> = connection.query_first(statement)?;
+    let row = row.ok_or_else(|| mysql::Error::IoError(ErrorKind::UnexpectedEof.into()))?;
+    let to_pair =
+        |(index, column): (usize, &mysql::Column)| Some((column.name_str().into_owned(), row.get_opt(index)?.ok()?));
+    Ok(row.columns_ref().iter().enumerate().filter_map(to_pair).collect())
 }
 
 /// Runs a statement that returns name and value columns, such as `SHOW STATUS`.

@@ -115,7 +115,11 @@ impl EventReconciler {
         // Records first: the event of every record that was read is then visible too, unless it was dropped.
         let mut records = read_records(connection).context("could not read the event records")?;
         let events = read_events(connection).context("could not read mysql.event")?;
-        let view: Vec<String> = connection.query("SELECT node_name FROM mysql.wsrep_cluster_members")?;
+        let view: Vec<String> = if events.is_empty() {
+            Vec::new()
+        } else {
+            connection.query("SELECT node_name FROM mysql.wsrep_cluster_members")?
+        };
         let me = self.config.instance.clone();
         for (key, event) in events {
             let record = records.remove(&key);

@@ -88,11 +88,24 @@ RSpec.describe 'job proxy', type: :rendering do
     expect(haproxy).to match(/server mysql-1 10.0.0.5:3306 id 2 check port 9200$/)
     expect(haproxy(links: links(agent: { 'port' => 9201 }))).to include('check port 9201')
     encrypted = haproxy(links: links(agent: agent_tls))
-    expect(encrypted).to include('check-ssl check-sni galera-agent verify required verifyhost galera-agent', 'ca-file /var/vcap/jobs/proxy/config/tls/ca.pem',
+    expect(encrypted).to include('id 2 check addr unix@/var/vcap/sys/run/proxy/agent-2.sock', 'bind unix@/var/vcap/sys/run/proxy/agent-2.sock',
+                                 'ssl sni str(galera-agent) verify required verifyhost galera-agent', 'ca-file /var/vcap/jobs/proxy/config/tls/ca.pem',
                                  'crt /var/vcap/jobs/proxy/config/tls/client.pem')
     expect(haproxy(links: links(agent: { 'tls' => agent_tls['tls'].except('client') }))).not_to include('client.pem')
     # A member that has not been updated yet serves only HTTP.
-    expect(haproxy(links: links(agent: { 'tls' => agent_tls['tls'].merge('mode' => 'offered') }))).not_to include('check-ssl')
+    expect(haproxy(links: links(agent: { 'tls' => agent_tls['tls'].merge('mode' => 'offered') }))).not_to include('check addr', ' ssl ')
+  end
+
+  it 'gives up on a reused connection to an agent as quickly as on a new one' do
+    encrypted = links(agent: agent_tls)
+    expect(haproxy(links: encrypted)).to include('set-timeout server 1s ', 'pool-max-conn 1 ')
+    expect(haproxy({ 'connect_timeout' => '300ms' }, links: encrypted)).to include('set-timeout server 300ms ')
+    expect(haproxy({ 'healthcheck' => { 'timeout' => '4s' } }, links: encrypted)).to include('set-timeout server 4s ')
+    expect(haproxy(links: links(agent: agent_tls, mariadb: { 'network_profile' => 'fast' }))).to include('set-timeout server 200ms ')
+  end
+
+  it 'keeps no connection that the agent would close before the next health check' do
+    expect(haproxy({ 'healthcheck' => { 'interval' => '5s' } }, links: links(agent: agent_tls))).to include('pool-max-conn 0 ')
   end
 
   it "takes its timers from the members' network profile, unless they are set" do

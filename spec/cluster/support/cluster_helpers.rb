@@ -141,7 +141,7 @@ module ClusterSpec
 
   # Returns whether a log line is about a health check that was still connecting when a deploy stopped the member's agent.
   def reset_by_agent_restart?(line)
-    member = line[/Server \w+\/mysql-(\d+) is DOWN.*(Connection reset by peer|"SSL handshake failure")/, 1] or return false
+    member = line[/Server \w+\/mysql-(\d+) is DOWN.*SSL handshake failure"/, 1] or return false
     # haproxy.err.log repeats these lines of haproxy.log, without a time.
     time = line[/haproxy\.log:(\S+)/, 1] or return true
     starts = log(Integer(member), 'galera-agent/galera-agent.log').scan(/^(\S+) INFO agent\.started/).flatten

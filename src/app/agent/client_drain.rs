@@ -67,7 +67,7 @@ impl ProxyStatusAndDrainTracker {
         credentials: &BasicAuthCredentials,
     ) -> Vec<ProxyStatus> {
         let header = |name| headers.get(name)?.to_str().ok();
-        let is_proxy = header(PROXY_KEY_HEADER).is_some_and(|keys| credentials.matches_proxy_key(keys));
+        let is_proxy = has_proxy_key(headers, credentials);
         let sent = header(PROXY_STATUS_HEADER).filter(|_| is_proxy).and_then(|text| ProxyStatus::parse(text, false));
         let mut statuses = self.proxy_statuses();
         statuses.retain(|known| sent.as_ref().is_none_or(|sent| sent.name != known.name));
@@ -84,7 +84,7 @@ impl ProxyStatusAndDrainTracker {
         healthy: bool,
     ) -> bool {
         let header = |name| headers.get(name)?.to_str().ok();
-        if !header(PROXY_KEY_HEADER).is_some_and(|keys| credentials.matches_proxy_key(keys)) {
+        if !has_proxy_key(headers, credentials) {
             return false;
         }
         let mut state = self.lock_and_expire();
@@ -96,6 +96,11 @@ impl ProxyStatusAndDrainTracker {
         state.proxies.truncate(MAX_TRACKED_PROXIES);
         draining && healthy
     }
+}
+
+pub(super) fn has_proxy_key(headers: &HeaderMap, credentials: &BasicAuthCredentials) -> bool {
+    let keys = headers.get(PROXY_KEY_HEADER).and_then(|keys| keys.to_str().ok());
+    keys.is_some_and(|keys| credentials.matches_proxy_key(keys))
 }
 
 pub(super) async fn handle_list_proxies(State(agent): State<Arc<AgentState>>) -> Response {

@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use consistency::definitions::{self, DefinitionMonitor};
 use consistency::errand_election;
 use consistency::schedule::spawn_scheduler;
@@ -51,7 +51,7 @@ use super::maintenance::{self, MaintenanceManager};
 use super::serving_peer_monitors::{BetterPeerMonitor, ServingPeerMonitor};
 use super::{cf_compat, dashboard, data_check, eviction, incident_report, metrics, relay};
 use crate::http::auth::require_auth;
-use crate::http::connections::serve_connections;
+use crate::http::connections::{ConnectionAuth, serve_connections};
 use crate::http::credentials::BasicAuthCredentials;
 use crate::http::responses::{error_response, json_response};
 use crate::http::tls::TlsOrPlaintextAcceptor;
@@ -441,9 +441,14 @@ fn summarize_health(state: &HealthState) -> (LogLevel, String) {
 /// addresses, positions and commands.
 async fn handle_health(
     State(agent): State<Arc<AgentState>>,
+    Extension(connection): Extension<ConnectionAuth>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
+    // A proxy may keep its connection for the next check. This gives no access: each request is authorized separately.
+    if client_drain::has_proxy_key(&headers, &agent.credentials) {
+        connection.mark_authenticated();
+    }
     let identity = [(routes::INSTANCE_ID_HEADER, agent.instance_id.as_str())];
     if query.as_deref() == Some(routes::QUERY_APPLIED)
         && let Err(code) = agent.check_caught_up().await

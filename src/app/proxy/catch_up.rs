@@ -8,6 +8,9 @@ use reqwest::StatusCode;
 
 use super::config::{BackendMember, ProxyConfig};
 
+/// Response header in which HAProxy's relay reports why the agent did not answer. Must match `haproxy.cfg`.
+const RELAY_ERROR_HEADER: &str = "x-galera-relay-error";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CatchUpOutcome {
     CaughtUp,
@@ -29,6 +32,9 @@ pub fn check_caught_up(config: &ProxyConfig, member: &BackendMember) -> Result<C
         .build()?;
     block_on(async {
         let response = client.get(format!("http://galera-agent{HEALTH}?{QUERY_APPLIED}")).send().await?;
+        if let Some(reason) = response.headers().get(RELAY_ERROR_HEADER) {
+            bail!("{}", String::from_utf8_lossy(reason.as_bytes()));
+        }
         ensure!(
             response.headers().get(INSTANCE_ID_HEADER).is_some_and(|id| id.as_bytes() == member.id.as_bytes()),
             "another instance answers at this address"

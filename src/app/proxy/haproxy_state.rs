@@ -33,8 +33,6 @@ pub struct HaproxySnapshot {
     /// Number of clients of the writer port that are between two connection attempts.
     pub waiting_clients: u32,
     pub servers: Vec<HaproxyServer>,
-    /// Client frontends that have reached their connection limit, so that new clients must wait.
-    pub saturated_frontends: Vec<String>,
 }
 
 /// One server of an HAProxy backend, as listed by `show stat`.
@@ -51,32 +49,54 @@ pub struct HaproxyServer {
     pub is_draining: bool,
 }
 
+/// The column names and values in one line of `show stat`. Type 0 is a frontend, 1 a backend and 2 a server.
+struct StatisticsRow<'a>(Vec<(&'a str, &'a str)>);
+
+impl StatisticsRow<'_> {
+    fn get(&self, column: &str) -> Option<&str> {
+        self.0.iter().find(|(name, _)| *name == column).map(|(_, value)| *value)
+    }
+}
+
+/// Splits the output of `show stat` into rows.
+fn parse_statistics(statistics: &str) -> Vec<StatisticsRow<'_>> {
+    let mut lines = statistics.lines().map(|line| line.trim_start_matches("# "));
+    // The needed columns end with `type`. About 170 more follow.
+    let header = lines.next().unwrap_or_default().split_inclusive(",type").next().unwrap_or_default();
+    let columns: Vec<&str> = header.split(',').collect();
+    lines.map(|line| StatisticsRow(columns.iter().copied().zip(line.split(',')).collect())).collect()
+}
+
+/// Returns the client frontends in the output of `show stat` that have reached their connection limit, so that new
+/// clients must wait.
+pub fn parse_saturated_frontends(statistics: &str) -> Vec<String> {
+    let rows = parse_statistics(statistics);
+    let saturated = rows.iter().filter(|row| row.get("type") == Some("0")).filter_map(|row| {
+        let name = row.get("pxname").filter(|name| CLIENT_FRONTENDS.contains(name))?;
+        let number = |column| row.get(column)?.parse::<u32>().ok();
+        (number("scur")? >= number("slim")?).then(|| name.to_owned())
+    });
+    saturated.collect()
+}
+
 /// Parses the output of `show table` and `show map` (in `table`) and of `show stat`, skipping malformed rows.
 pub fn parse_haproxy_state(table: &str, statistics: &str) -> HaproxySnapshot {
     let writer = table.split_whitespace().find_map(|word| word.strip_prefix("server_id=")?.parse().ok());
     let mapped = table.lines().find_map(|line| parse_writer_map(line.split_once(' ')?.1));
-    let mut lines = statistics.lines().map(|line| line.trim_start_matches("# "));
-    // The needed columns end with `type`. About 170 more follow.
-    let header = lines.next().unwrap_or_default().split_inclusive(",type").next().unwrap_or_default();
-    let rows: Vec<BTreeMap<&str, &str>> = lines.map(|line| header.split(',').zip(line.split(',')).collect()).collect();
-    // Type 0 is a frontend, 1 a backend and 2 a server.
-    let of_type = |wanted: &'static str| rows.iter().filter(move |fields| fields.get("type") == Some(&wanted));
-    let saturated = of_type("0").filter_map(|fields| {
-        let name = *fields.get("pxname").filter(|name| CLIENT_FRONTENDS.contains(name))?;
-        let number = |field| fields.get(field)?.parse::<u32>().ok();
-        (number("scur")? >= number("slim")?).then(|| name.to_owned())
-    });
-    let clients = of_type("1").find(|fields| fields.get("pxname") == Some(&"mariadb"));
-    let clients: u32 = clients.and_then(|fields| fields.get("scur")?.parse().ok()).unwrap_or_default();
-    let servers = of_type("2").filter(|fields| fields.get("svname") != Some(&HOLD_SERVER)).filter_map(|fields| {
+    let rows = parse_statistics(statistics);
+    let of_type = |wanted: &'static str| rows.iter().filter(move |row| row.get("type") == Some(wanted));
+    let clients = of_type("1").find(|row| row.get("pxname") == Some("mariadb"));
+    let clients: u32 = clients.and_then(|row| row.get("scur")?.parse().ok()).unwrap_or_default();
+    let servers = of_type("2").filter(|row| row.get("svname") != Some(HOLD_SERVER)).filter_map(|row| {
+        let status = row.get("status")?;
         Some(HaproxyServer {
-            backend: (*fields.get("pxname")?).to_owned(),
-            name: (*fields.get("svname")?).to_owned(),
-            server_id: fields.get("sid")?.parse().ok()?,
-            session_count: fields.get("scur")?.parse().ok()?,
-            has_weight: fields.get("weight").is_some_and(|weight| *weight != "0"),
-            is_up: fields.get("status")?.starts_with("UP") || fields.get("status")?.starts_with("no check"),
-            is_draining: fields.get("status")?.starts_with("NOLB"),
+            backend: row.get("pxname")?.to_owned(),
+            name: row.get("svname")?.to_owned(),
+            server_id: row.get("sid")?.parse().ok()?,
+            session_count: row.get("scur")?.parse().ok()?,
+            has_weight: row.get("weight").is_some_and(|weight| weight != "0"),
+            is_up: status.starts_with("UP") || status.starts_with("no check"),
+            is_draining: status.starts_with("NOLB"),
         })
     });
     let snapshot = HaproxySnapshot {
@@ -84,7 +104,6 @@ pub fn parse_haproxy_state(table: &str, statistics: &str) -> HaproxySnapshot {
         mapped_writer_id: mapped.unwrap_or_default(),
         waiting_clients: 0,
         servers: servers.collect(),
-        saturated_frontends: saturated.collect(),
     };
     HaproxySnapshot { waiting_clients: clients.saturating_sub(snapshot.sessions_except_on(None)), ..snapshot }
 }
@@ -224,8 +243,8 @@ mod tests {
                  stats,FRONTEND,9,9,OPEN,0,0,\nmariadb,mysql-0,9,,UP,1,2,\n"
             )
         };
-        assert_eq!(parse_haproxy_state("", &page(8)).saturated_frontends, Vec::<String>::new());
-        assert_eq!(parse_haproxy_state("", &page(9)).saturated_frontends, ["mariadb"]);
+        assert_eq!(parse_saturated_frontends(&page(8)), Vec::<String>::new());
+        assert_eq!(parse_saturated_frontends(&page(9)), ["mariadb"]);
     }
 
     #[test]

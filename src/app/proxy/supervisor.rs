@@ -74,6 +74,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
         failing_checks: BTreeSet::new(),
         misrouted_since: BTreeMap::new(),
         saturated_frontends: Vec::new(),
+        saturation_checked_at: Instant::now(),
         is_unreachable: false,
     };
     let mut interval = POLL_INTERVAL;
@@ -153,6 +154,7 @@ struct HaproxyMonitor<'a> {
     failing_checks: BTreeSet<u32>,
     misrouted_since: BTreeMap<String, Instant>,
     saturated_frontends: Vec<String>,
+    saturation_checked_at: Instant,
     is_unreachable: bool,
 }
 
@@ -179,7 +181,7 @@ impl HaproxyMonitor<'_> {
             self.record_writer(writer, &snapshot);
         }
         self.close_misrouted_sessions(snapshot.servers_with_misrouted_sessions());
-        self.log_saturation_changes(snapshot.saturated_frontends);
+        self.log_saturation_changes();
         let is_switching = decision.elected.is_some() || matches!(decision.admission, Admission::Delayed(_));
         if is_switching || snapshot.waiting_clients > 0 { FAST_POLL_INTERVAL } else { POLL_INTERVAL }
     }
@@ -248,7 +250,14 @@ impl HaproxyMonitor<'_> {
     }
 
     /// Logs when a frontend reaches or leaves its connection limit. HAProxy does not log this, and clients just hang.
-    fn log_saturation_changes(&mut self, saturated: Vec<String>) {
+    fn log_saturation_changes(&mut self) {
+        const SATURATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+        if self.saturation_checked_at.elapsed() < SATURATION_CHECK_INTERVAL {
+            return;
+        }
+        self.saturation_checked_at = Instant::now();
+        // The next poll logs a failure of the admin socket.
+        let Ok(saturated) = haproxy::fetch_saturated_frontends(self.config) else { return };
         for frontend in saturated.iter().filter(|frontend| !self.saturated_frontends.contains(frontend)) {
             log::warn("proxy.full", &[("frontend", frontend), ("reason", &"max_connections reached")]);
         }

@@ -344,6 +344,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(0, 'acknowledged, but not applied on two members')
       lab.power_off(0)
       wait('both members to save a view of two') { [1, 2].all? { |i| lab.exec(i, 'grep', '-c', '^member:', data_path(i, 'gvwstate.dat')).out.to_i == 2 } }
+      # Galera renames the file into place without syncing the directory.
+      [1, 2].each { |i| expect(lab.exec(i, 'sync', data_path(i))).to be_ok }
       lab.power_off(1, 2)
       locks.each(&:join)
       lab.power_on(1, 2)

@@ -184,10 +184,12 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     lab.kill_together(0, 1)
     wait('the supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
-    # Hold them before SQL opens, to simulate a long InnoDB recovery.
-    with_program_held([0, 1], 'mariadbd', only: Failpoints::SERVER_START) do |held|
+    # Each server blocks when it opens its error log, which simulates a long InnoDB recovery. `with_program_held` would not do: each
+    # member reads the other's position from the command line of a real mariadbd.
+    block = "[[ #{Failpoints::SERVER_START} ]] && mkfifo /tmp/unread-$$.err && set -- \"$@\" --log-error=/tmp/unread-$$.err"
+    with_program_wrappers([0, 1], 'mariadbd', block) do
       start_all([0, 1])
-      wait('both servers to be started') { held.call == [0, 1] }
+      wait('both servers to start PC recovery') { [0, 1].all? { |i| supervisor(i)&.dig('child', 'start_mode') == 'pc_recovery' } }
       [0, 1].each { |i| wait_phase(i, 'starting') }
       lab.start(2, await: false)
       wait_phase(2, 'waiting')

@@ -39,14 +39,10 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Holds the donor script that the block starts on one of the `candidates`. Returns the donor and a lambda that releases it.
   def hold_donor_script(candidates, &start_transfer)
     flag = "/tmp/release-#{SecureRandom.hex(4)}"
-    start = lambda do
+    source = with_program_wrappers(candidates, 'wsrep_sst_mariabackup', "until [ -e #{flag} ]; do sleep 0.2; done") do
       start_transfer.call
       wait('the donor script to start') { candidates.find { |i| scripts(i).any? } }
     end
-    wrapped = candidates.reduce(start) do |inner, i|
-      -> { with_program_wrapper(i, 'wsrep_sst_mariabackup', "until [ -e #{flag} ]; do sleep 0.2; done", &inner) }
-    end
-    source = wrapped.call
     [source, -> { expect(lab.exec(source, 'touch', flag)).to be_ok }]
   end
 

@@ -18,6 +18,11 @@ module Failpoints
   # Reduces the pipe on stdout to one page (1031 is F_SETPIPE_SZ), so that the writer cannot run ahead of the filter.
   SHRINK_PIPE = "perl -e 'fcntl(STDOUT, 1031, 4096) or die $!'"
 
+  # Like `with_program_wrapper`, on several members.
+  def with_program_wrappers(instances, name, commands, &block)
+    instances.reduce(block) { |inner, i| -> { lab.with_program_wrapper(i, name, commands, &inner) } }.call
+  end
+
   # While the block runs, a MariaDB program waits before it starts on these members, if the bash condition `only` is true. The block
   # gets a lambda that returns the members on which the program is waiting.
   def with_program_held(instances, name, only: '1', &block)
@@ -48,7 +53,7 @@ module Failpoints
     reached, released = %w[reached released].map { |event| "/tmp/#{event}-#{SecureRandom.hex(4)}" }
     wrapper = commands.call("touch #{reached}; until [ -e #{released} ]; do sleep 0.1; done")
     held = -> { instances.select { |i| lab.vm(i).up? && File.exist?(lab.vm(i).path(reached)) } }
-    instances.reduce(-> { yield held }) { |inner, i| -> { lab.with_program_wrapper(i, name, wrapper, &inner) } }.call
+    with_program_wrappers(instances, name, wrapper) { yield held }
   ensure
     instances.each { |i| FileUtils.touch(lab.vm(i).path(released)) if lab.vm(i).up? }
   end

@@ -324,7 +324,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     write(0, 'before the eviction')
     uuid = wsrep(2, 'gcomm_uuid')
     # The diagnosis lasts only until the member starts again.
-    report = with_program_held([2], 'mariadbd', only: '$* == *--wsrep-recover*') do
+    report = with_program_held([2], 'mariadbd', only: Failpoints::SERVER_START) do
       expect(lab.sql(0, "SET GLOBAL wsrep_provider_options='evs.evict=#{uuid}'")).to be_ok
       expect_diagnosis('Degraded', 10, { 'mysql/2' => 'Evicted' }, warnings: %w[EvictedMembers])
     end

@@ -7,7 +7,8 @@ module Bench
   class Pauses
     EVENTS = { 'restart' => 'Rolling restart of all members',
                'crash-other' => 'Crash of a non-writer', 'crash-writer' => 'Crash of the writer',
-               'power-other' => 'Power loss of a non-writer', 'power-writer' => 'Power loss of the writer' }.freeze
+               'power-other' => 'Power loss of a non-writer', 'power-writer' => 'Power loss of the writer',
+               'replace' => 'Replacement of a non-writer, with an SST' }.freeze
     # The events that depend on the suspect timeout. By default, the fast profile runs only these.
     POWER_EVENTS = %w[power-other power-writer].freeze
     # Seconds that a measurement continues after all members are Synced, to include the proxy's reaction.
@@ -66,6 +67,7 @@ module Bench
       when 'crash-writer' then cluster.crash(writer)
       when 'power-other' then power_cycle(cluster, client, other)
       when 'power-writer' then power_cycle(cluster, client, writer)
+      when 'replace' then @lab.recreate(other, drain: true, lose_disk: true)
       end
     end
 

@@ -96,12 +96,12 @@ RSpec.describe 'job proxy', type: :rendering do
     expect(haproxy(links: links(agent: { 'tls' => agent_tls['tls'].merge('mode' => 'offered') }))).not_to include('check addr', ' ssl ')
   end
 
-  it 'gives up on a reused connection to an agent as quickly as on a new one' do
+  it 'gives a slow agent the check timeout on a reused connection, and a dead VM only the connect timeout' do
     encrypted = links(agent: agent_tls)
-    expect(haproxy(links: encrypted)).to include('set-timeout server 1s ', 'pool-max-conn 1 ')
-    expect(haproxy({ 'connect_timeout' => '300ms' }, links: encrypted)).to include('set-timeout server 300ms ')
-    expect(haproxy({ 'healthcheck' => { 'timeout' => '4s' } }, links: encrypted)).to include('set-timeout server 4s ')
-    expect(haproxy(links: links(agent: agent_tls, mariadb: { 'network_profile' => 'fast' }))).to include('set-timeout server 200ms ')
+    expect(haproxy(links: encrypted)).to include('set-timeout server 2s ', 'tcp-ut 1s pool-max-conn 1 ')
+    expect(haproxy({ 'connect_timeout' => '300ms' }, links: encrypted)).to include('set-timeout server 2s ', 'tcp-ut 300ms ')
+    expect(haproxy({ 'healthcheck' => { 'timeout' => '4s' } }, links: encrypted)).to include('set-timeout server 4s ', 'tcp-ut 1s ')
+    expect(haproxy(links: links(agent: agent_tls, mariadb: { 'network_profile' => 'fast' }))).to include('set-timeout server 500ms ', 'tcp-ut 200ms ')
   end
 
   it 'keeps no connection that the agent would close before the next health check' do

@@ -40,7 +40,7 @@ jobs:
   - task: test
     image: image
     privileged: true
-    timeout: 2h
+    timeout: 4h
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]

@@ -24,14 +24,21 @@ max_labs=${TEST_JOBS:-3}
 checks=()
 declare -A commands lab_counts
 declare -A labs_by_pid
-# `select_checks` keeps every `part_count`th check, starting with number `part_index`.
+# `select_checks` keeps every `part_count`th check in alphabetical order, starting with number `part_index`.
 part_index=1 part_count=1 only_failed=false
 
 scratch=$(mktemp -d)
-export LAB_NAMES=$scratch/labs
+# Each lab appends its name to this file. Every check has a file of its own.
+export LAB_NAMES=$scratch/only.labs
 touch "$scratch/durations" "$scratch/warnings" "$LAB_NAMES"
 
-lab_names() { sort -u "$LAB_NAMES"; }
+check_labs_removed() {
+  local lab
+  [ -e "$LAB_NAMES" ] || return 0
+  while read -r lab; do
+    if compgen -G "/run/netns/mg-$lab-*" >/dev/null; then echo "error: lab $lab left network namespaces behind"; return 1; fi
+  done <"$LAB_NAMES"
+}
 
 kill_tree() {
   local children child
@@ -43,7 +50,7 @@ kill_tree() {
 clean_up() {
   local pid lab
   for pid in $(jobs -pr); do kill_tree "$pid"; done
-  for lab in $(lab_names); do ci/lab --lab "$lab" down || true; done
+  sort -u "$scratch"/*.labs | while read -r lab; do ci/lab --lab "$lab" down </dev/null || true; done
   rm -rf "$scratch"
 }
 trap clean_up EXIT
@@ -91,12 +98,13 @@ has_passed() { [ "$(cat "$results/$1.status" 2>/dev/null)" = 0 ]; }
 # select_checks SUITE: drops the checks of other parts, and with `only_failed` those that have passed. Forgets the
 # earlier results of the rest, so that a check counts as failed if the run is interrupted before the check ends.
 select_checks() {
-  local index name selected=()
+  local name part selected=()
   results=$PWD/target/test-results/$1
   mkdir -p "$results"
-  for index in "${!checks[@]}"; do
-    name=${checks[index]}
-    [ $((index % part_count + 1)) = "$part_index" ] || continue
+  # Not in the order of `checks`, which changes when a file grows. A fixed file would then move to another part.
+  part=$(printf '%s\n' "${checks[@]}" | LC_ALL=C sort | sed -n "$part_index~${part_count}p")
+  for name in "${checks[@]}"; do
+    grep -qxF "$name" <<<"$part" || continue
     if $only_failed && has_passed "$name"; then continue; fi
     rm -f "$results/$name".{status,out,json}
     selected+=("$name")
@@ -116,7 +124,7 @@ start_check() {
     started=$SECONDS
     # Not `if eval`, which would disable `set -e` inside a shell function.
     set +e
-    (set -e; eval "${commands[$name]}") 3>&1 >"$results/$name.out" 2>&1
+    (set -e; export LAB_NAMES=$scratch/$name.labs; eval "${commands[$name]}"; check_labs_removed) 3>&1 >"$results/$name.out" 2>&1
     echo $? >"$results/$name.status"
     cat "$results/$name.out"
     echo "$((SECONDS - started)) s $name" >>"$scratch/durations"
@@ -187,9 +195,9 @@ print_failures() {
   done
   for name in "$@"; do
     echo "FAILED: $name"
-    if [ -s "$results/$name.json" ]; then
+    if grep -qs '"status":"failed"' "$results/$name.json"; then
       jq -r '[.examples[] | select(.status == "failed")][:3][]
-        | "\(.file_path):\(.line_number) \(.full_description[:160])\n  \(.exception.message | gsub("\\s+"; " ") | .[:1000])"' "$results/$name.json"
+        | "\(.file_path):\(.line_number) \(.full_description[:160])\n  \(.exception.message | gsub("\\s+"; " ") | .[:1000])\n  Rerun: ci/test --only \(.id | @sh)"' "$results/$name.json"
     else
       grep -m 6 -A 1 -E '^(error|thread .* panicked)' "$results/$name.out" | cut -c1-400
     fi
@@ -199,18 +207,12 @@ print_failures() {
 summarize() {
   print_slowest || true
   print_warnings
-  local name lab failed=() status=0 note=
+  local name failed=() status=0 note=
   for name in "${checks[@]}"; do has_passed "$name" || failed+=("$name"); done
   if [ "${#failed[@]}" -gt 0 ]; then
     print_failures "${failed[@]}" >&2 || true
     status=1
   fi
-  for lab in $(lab_names); do
-    if compgen -G "/run/netns/mg-$lab-*" >/dev/null; then
-      echo "FAILED: lab $lab left network namespaces behind" >&2
-      status=1
-    fi
-  done
   [ "$status" = 0 ] || exit 1
   [ ! -s "$scratch/warnings" ] || note=' See the WARNING above.'
   echo "All ${#checks[@]} checks passed in $((SECONDS / 60)) min $((SECONDS % 60)) s.$note"

@@ -69,7 +69,9 @@ class Lab
     # Waits for four more acknowledged writes.
     def wait_for_writes(limit = 60)
       from = @acknowledged.size
-      Lab.wait("writes through #{@instances.join(' or ')} to be acknowledged (#{@errors.last})", limit) { @acknowledged.size > from + 3 }
+      Lab.wait("writes through #{@instances.join(' or ')} to be acknowledged", limit) { @acknowledged.size > from + 3 }
+    rescue Error => e
+      raise e.exception("#{e.message}; the last error was: #{@errors.last}")
     end
 
     private

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require_relative 'support/interrupted_ist'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'automatic recovery', type: :cluster do
@@ -35,8 +34,6 @@ RSpec.describe 'automatic recovery', type: :cluster do
     wait_healthy
     expect_nothing_lost
   end
-
-  it_behaves_like 'an interrupted IST'
 
   describe 'by PC recovery, without a new epoch' do
     it 'recovers when all members are killed at once', :gate do

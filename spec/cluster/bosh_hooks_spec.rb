@@ -69,23 +69,27 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
         events = log(1).lines.grep(/ (leave|mariadbd.stopping)/)
         expect(events.grep(/leave.clients_disconnected/).map { |line| line[/connections=.*/] }).to eq(expected), events.last(3).join
       end
-      stop_during_query = lambda do |seconds, &block|
-        busy = Thread.new { lab.exec(0, 'sh', '-c', "exec #{client} 'SELECT SLEEP(#{seconds})'") }
+      # The query waits for a lock. The block runs once the member is leaving, and may release the lock.
+      stop_during_query = lambda do |&block|
+        holder = Lab::PersistentClient.new(lab.vm(1), Lab::SOCKET_CLIENT)
+        expect(holder.query("SELECT GET_LOCK('query', 0)")).to eq(['1'])
+        busy = Thread.new { lab.exec(0, 'sh', '-c', "exec #{client} 'SELECT GET_LOCK(\"query\", 3600)'") }
         wait('the client to connect') { value(1, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER='client'") == '1' }
         stopping = Thread.new { lab.stop(1) }
-        block&.call
+        wait('the health check to report leaving') { http(1, '/', auth: false).then { |status, body| status == 503 && body.start_with?('leaving') } }
+        block&.call(holder)
         stopping.join
         lab.start(1)
         busy.value
+      ensure
+        holder&.close
       end
-      expect(stop_during_query.call(5).out).to eq("0\n"), 'the query must be allowed to finish'
+      expect(stop_during_query.call(&:close).out).to eq("1\n"), 'the query must be allowed to finish'
       expect_disconnects.call([])
       # A connection that has not logged in is not a client. Each of the agent's probes is briefly in that state.
       rows(1, 'SET GLOBAL connect_timeout = 600')
       pending_login = UNIXSocket.new(lab.vm(1).path(Lab::SOCKET))
-      interrupted = stop_during_query.call(90) do
-        wait('the health check to report leaving') { http(1, '/', auth: false).then { |status, body| status == 503 && body.start_with?('leaving') } }
-      end
+      interrupted = stop_during_query.call
       pending_login.close
       expect(interrupted).not_to be_ok
       expect_disconnects.call(['connections=1 after_seconds=20'])

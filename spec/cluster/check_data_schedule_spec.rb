@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster do
   # Only a check of all tables satisfies the schedule, so the errand is limited to one database.
-  ClusterSpec.with_lab(self, 'chksched', ops: ClusterSpec::SMALL, properties: { 'check-data.databases' => ['shop'] })
+  ClusterSpec.with_lab(self, 'chksched', ops: ClusterSpec::MINIMAL, properties: { 'check-data.databases' => ['shop'] })
 
   def agent_log(instance) = log(instance, 'galera-agent/galera-agent.log')
   def row_differences(instance) = observation(instance).dig('consistency', 'differences')&.select { |it| it['kind'] == 'rows' }&.map { |it| it['object'] }

@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'galera-ctl check-data', type: :cluster do
-  ClusterSpec.with_lab(self, 'rowcheck', ops: ClusterSpec::SMALL, rebuild_on_failure: false)
+  ClusterSpec.with_lab(self, 'rowcheck', ops: ClusterSpec::MINIMAL, rebuild_on_failure: false)
 
   def check(*args) = ctl(0, 'check-data', '--json', *args, limit: 120).then { |result| [result.status, result.out.empty? ? result.err : JSON.parse(result.out)] }
   def create(database, statements) = rows(0, "SET NAMES utf8mb4; CREATE DATABASE #{database}; USE #{database}; #{statements}")

@@ -13,7 +13,7 @@ RSpec.describe 'a cluster on compiled packages', :packages, type: :cluster do
     ENV['LAB_COMPILED'] = built.join(',')
   end
   after(:context) { ENV.delete('LAB_COMPILED') }
-  ClusterSpec.with_lab(self, 'built', nodes: 2, ops: ClusterSpec::SMALL_WITH_TLS, properties: { 'mariadb.auto_recovery' => 'errand' })
+  ClusterSpec.with_lab(self, 'built', nodes: 2, ops: ClusterSpec::MINIMAL_WITH_TLS, properties: { 'mariadb.auto_recovery' => 'errand' })
 
   # Resolves a program in the PATH of the member's mariadbd, as its SST scripts do.
   def resolve_program(instance, program)

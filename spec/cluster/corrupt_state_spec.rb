@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
-  ClusterSpec.with_lab(self, 'damage', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'damage', ops: ClusterSpec::MINIMAL)
 
   after do |example|
     next if example.exception

@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'Comparison of definitions', type: :cluster do
-  ClusterSpec.with_lab(self, 'defs', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'defs', ops: ClusterSpec::MINIMAL)
 
   def record(instance) = JSON.parse(File.read(lab.vm(instance).path('/var/vcap/store/mariadb/galera/differences.json')))
 

@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Checks the code, message and exit status for each situation, and that diagnosing changes nothing.
 RSpec.describe 'galera-ctl diagnose', type: :cluster do
-  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::SMALL, properties: { 'mariadb.auto_recovery' => 'errand' })
+  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL, properties: { 'mariadb.auto_recovery' => 'errand' })
 
   program = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
   client = 'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'

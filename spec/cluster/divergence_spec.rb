@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'members with diverged data', type: :cluster do
-  ClusterSpec.with_lab(self, 'fork', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'fork', ops: ClusterSpec::MINIMAL)
 
   after do |example|
     next if example.exception

@@ -7,7 +7,7 @@ require_relative 'support/cluster_helpers'
 { 'quad' => [4, [0, 1], [2, 3], 'wan'], 'pair' => [2, [0], [1], 'lan'] }.each do |name, (nodes, left, right, profile)|
   RSpec.describe "a cluster of #{nodes} partitioned into equal halves", type: :cluster do
     properties = { 'mariadb.segment_by_az' => true, 'mariadb.network_profile' => profile }
-    ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::SMALL, properties: properties)
+    ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::MINIMAL, properties: properties)
 
     it 'has one segment per AZ, and replicates over a slow link to one of them' do
       segments = lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/gmcast.segment = (\d+)/, 1] }

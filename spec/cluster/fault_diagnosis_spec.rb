@@ -5,7 +5,7 @@ require_relative 'support/cluster_helpers'
 # Injects faults into real members, and checks the diagnosis code, message and exit status, and that no unsafe action follows.
 # mysql/2 has its own loop-mounted file system, so that its disk can be slowed down.
 RSpec.describe 'fault diagnosis', type: :cluster do
-  ClusterSpec.with_lab(self, 'faults', rebuild_on_failure: false, ops: ClusterSpec::SMALL,
+  ClusterSpec.with_lab(self, 'faults', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL,
                                       properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.join_stall_timeout' => '30s',
                                                     'mariadb.watch_locks' => true })
 

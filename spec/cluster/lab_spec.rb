@@ -17,7 +17,7 @@ RSpec.describe 'the lab', type: :cluster do
 
   it 'is fully removed by `down` after `up` was killed at any point' do
     [0.4, 1.5, 3].each do |seconds|
-      up = Process.spawn(ENTRY, '--lab', 'killed', 'up', *ClusterSpec::SMALL.flat_map { |o| ['--ops', o] }, %i[out err] => '/dev/null')
+      up = Process.spawn(ENTRY, '--lab', 'killed', 'up', *ClusterSpec::MINIMAL.flat_map { |o| ['--ops', o] }, %i[out err] => '/dev/null')
       sleep seconds
       Process.kill('KILL', up)
       Process.wait(up)
@@ -32,8 +32,8 @@ RSpec.describe 'the lab', type: :cluster do
     one = Lab.new('one')
     two = Lab.new('two')
     [one, two].each(&:down)
-    one.up(nodes: 1, ops: ClusterSpec::SMALL)
-    two.up(nodes: 1, ops: ClusterSpec::SMALL, deploy: false)
+    one.up(nodes: 1, ops: ClusterSpec::MINIMAL)
+    two.up(nodes: 1, ops: ClusterSpec::MINIMAL, deploy: false)
     @lab = one
     wait_healthy
     before = one.mariadbd(0)

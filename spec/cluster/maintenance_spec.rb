@@ -4,7 +4,7 @@ require 'time'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'maintenance mode', type: :cluster do
-  ClusterSpec.with_lab(self, 'maint', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'maint', ops: ClusterSpec::MINIMAL)
 
   # Runs the command as an operator would over `bosh ssh`, and joins the line-wrapped output into one line.
   def maintenance(*arguments, on: 0)

@@ -56,7 +56,7 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
     context "from #{release} to MariaDB #{series}" do
       guide = MigrationGuide.new(release)
       from_mysql = release == 'pxc-release'
-      ClusterSpec.with_lab(self, 'migrate', rebuild_on_failure: false, nodes: 2, series: series, ops: ClusterSpec::SMALL,
+      ClusterSpec.with_lab(self, 'migrate', rebuild_on_failure: false, nodes: 2, series: series, ops: ClusterSpec::MINIMAL,
                                             properties: guide.properties)
 
       servers.each do |server|

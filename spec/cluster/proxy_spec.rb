@@ -5,8 +5,9 @@ require_relative 'support/client_load'
 # Two proxies on their own VMs, with a client writing continuously through each.
 RSpec.describe 'the proxy', :gate, type: :cluster do
   ops = ClusterSpec::DEFAULT + Lab::OpsFiles.named('smoke-tests')
+  drain_seconds = 10 * Lab::TIMEOUT_FACTOR
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
-  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => '20s' })
+  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => "#{drain_seconds}s" })
 
   before(:context) do
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS ledger')
@@ -222,7 +223,7 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     RSpec.configuration.reporter.message("  #{stats}")
     expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'refusing new clients')
     expect(log('proxy/0', 'proxy/drain.log')).not_to include('HAProxy did not exit within the drain timeout')
-    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i).to be >= 19
+    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i).to be >= drain_seconds - 1
   end
 
   it 'passes the smoke tests through each proxy and on each member' do

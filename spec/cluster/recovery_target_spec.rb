@@ -193,7 +193,7 @@ end
 
 RSpec.describe 'recovery targets if the members count GTIDs differently', type: :cluster do
   include BackupHelpers
-  ClusterSpec.with_lab(self, 'target', ops: ClusterSpec::SMALL, rebuild_on_failure: false)
+  ClusterSpec.with_lab(self, 'target', ops: ClusterSpec::MINIMAL, rebuild_on_failure: false)
 
   def listed = backup(0, 'transactions', '--json').out.lines.map { |line| JSON.parse(line) }
   def find_archived(text) = wait("#{text} to be archived") { sleep(0.5) && listed.find { |entry| entry['summary'].include?(text) } }

@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Follows "A deleted member is reported as not reachable" in docs/src/troubleshooting/deploy-fails.md.
 RSpec.describe 'a deploy that replaces a failed member', type: :cluster do
-  base = ClusterSpec::SMALL
+  base = ClusterSpec::MINIMAL
   ClusterSpec.with_lab(self, 'replace', rebuild_on_failure: false, ops: base, properties: { 'mariadb.drain.unhealthy_peer_timeout' => '5s' })
 
   it 'is refused at the next member, and completes with --skip-drain without a bootstrap' do

@@ -11,7 +11,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
   planted = { user: 'planted-user-1', log: 'planted-log-2', command: 'planted-command-3', key: 'planted+key/4', config: 'planted-config-5', url: 'planted-url-6' }
   properties = { 'mariadb.seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => planted[:user] } },
                  'mariadb.hooks.directory' => '/var/vcap/*/hooks', 'mariadb.hooks.timeout' => '2s' }
-  ClusterSpec.with_lab(self, 'report', ops: ClusterSpec::SMALL, properties: properties)
+  ClusterSpec.with_lab(self, 'report', ops: ClusterSpec::MINIMAL, properties: properties)
 
   def ctl(instance, *args, limit: 90)
     lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', *args, limit: limit)

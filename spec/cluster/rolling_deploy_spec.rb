@@ -20,7 +20,17 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :
     before = lab.members.to_h { |i| [i, log(i).lines.size] }
     # Pretend that an older server wrote the data.
     lab.members.each { |i| lab.exec(i, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}") }
-    without_outage('a rolling update of 3') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 66)) }
+    without_outage('a rolling update of 3') do
+      deploy = nil
+      # Writes must resume on another member, without waiting for the old writer to return.
+      with_program_held([client.served_by], 'mariadbd', only: Failpoints::SERVER_START) do |held|
+        deploy = Thread.new { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 66)) }
+        wait('the old writer to be about to start again', 240) { held.call.any? || deploy.join(0) }
+        expect(held.call).not_to be_empty
+        client.wait_for_writes
+      end
+      deploy.join
+    end
     lab.members.each do |i|
       expect(value(i, 'SELECT @@max_connections')).to eq('66')
       now = log(i).lines.drop(before[i]).join
@@ -80,7 +90,7 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :
 end
 
 RSpec.describe 'scaling under load', :aggregate_failures, type: :cluster do
-  ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::SMALL_WITH_PROXY)
+  ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   # Covers: Q5, Q6, S6
   it 'scales from 1 to 3 to 5 members, updates and jointly bootstraps the 5, and scales in to 3' do

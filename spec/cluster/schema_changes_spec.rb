@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 require_relative 'support/guide_page'
 
 RSpec.describe 'schema changes and imports', type: :cluster do
-  ClusterSpec.with_lab(self, 'ddlguide', ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'ddlguide', ops: ClusterSpec::MINIMAL)
 
   before { create_shop }
   after { lab.sql(0, 'DROP DATABASE IF EXISTS shop; DROP DATABASE IF EXISTS scratch; DROP USER IF EXISTS clerk') }

@@ -8,7 +8,7 @@ RSpec.describe 'seeded users', type: :cluster do
   users = { 'metrics' => reader, 'dump' => { 'role' => 'backup', 'password' => 'x' }, 'former' => { 'role' => 'admin', 'password' => 'x' } }
   log_everything = { 'general_log' => 1, 'general_log_file' => '/var/vcap/sys/log/mariadb/general.txt', 'slow_query_log' => 1,
                  'slow_query_log_file' => '/var/vcap/sys/log/mariadb/slow.txt', 'long_query_time' => 0 }
-  ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::SMALL, properties: { 'mariadb.seeded_users' => users, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } })
+  ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::MINIMAL, properties: { 'mariadb.seeded_users' => users, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } })
 
   def sql_as(user, password, statement, on: 0)
     lab.exec(on, 'mariadb', '--no-defaults', '-h', lab.address(on), '-u', user, "-p#{password}", '-BNe', statement)

@@ -3,7 +3,7 @@
 require_relative 'support/client_load'
 
 RSpec.describe 'planned switchover', type: :cluster do
-  ops = ClusterSpec::SMALL_WITH_PROXY
+  ops = ClusterSpec::MINIMAL_WITH_PROXY
   ClusterSpec.with_lab(self, 'switch', rebuild_on_failure: false, ops: ops,
                                       properties: ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.drain.grace' => '60s', 'proxy.healthcheck.timeout' => '10s'))
   before(:context) { rows(0, Lab::LedgerWriter::CREATE_TABLE) }

@@ -4,7 +4,7 @@ require_relative 'support/client_load'
 
 # Enables and disables TLS through deploys, while a client writes through the proxy.
 RSpec.describe 'TLS migration under load', :aggregate_failures, type: :cluster do
-  ClusterSpec.with_lab_and_client(self, 'tlssw', ops: ClusterSpec::SMALL_WITH_PROXY)
+  ClusterSpec.with_lab_and_client(self, 'tlssw', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   def step(what, ops_file) = deploy_under_load(what, Lab::OpsFiles.minimal(ops_file, tls: true, proxy: true))
   def encrypted?(instance) = value(instance, 'SELECT @@wsrep_provider_options').include?('socket.ssl = YES')
@@ -24,7 +24,7 @@ RSpec.describe 'TLS migration under load', :aggregate_failures, type: :cluster d
   it 'migrates back to plain text in three deploys' do
     step('used', 'tls-used')
     step('offered', 'tls-offered')
-    deploy_under_load('plain', ClusterSpec::SMALL_WITH_PROXY)
+    deploy_under_load('plain', ClusterSpec::MINIMAL_WITH_PROXY)
     expect(lab.members.map { |i| [encrypted?(i), plain(i)] }.uniq).to eq([[false, 'synced']])
   end
 end

@@ -7,9 +7,9 @@ require_relative 'support/prometheus'
 RSpec.describe 'the default deployment, with TLS', type: :cluster do
   ops = Lab::OpsFiles.named('small-footprint', 'smoke-tests') + [File.join(__dir__, 'support/expiring-certificate.yml')]
   # Automatic bootstrap is off, so that the cluster waits for the errand.
-  ClusterSpec.with_lab(self, 'tls', ops: ops, properties: { 'mariadb.auto_recovery' => 'errand', 'proxy.healthcheck.timeout' => '10s' })
+  ClusterSpec.with_lab(self, 'tls', ops: ops, properties: { 'mariadb.auto_recovery' => 'errand', 'proxy.healthcheck.timeout' => '10m' })
 
-  def variable(name) = YAML.load_file(File.join(lab.dir, 'variables.yml')).fetch(name)
+  def variable(name) = lab.variable(name)
 
   # Runs SQL as the admin user. By default it connects to the proxies' DNS name, and verifies the certificate and the name.
   def admin_sql(statement, host: 'sql.mariadb-galera.internal', tls: ['--ssl-ca', agent_tls('ca.pem'), '--ssl-verify-server-cert'])
@@ -99,6 +99,15 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     wait('the proxies to connect') { peers.call.match?(/id=proxy-1\(remote.*last_status=ESTA/) }
     handshake = lab.exec('proxy/1', 'sh', '-c', "openssl s_client -ign_eof -connect #{lab.address('proxy/0')}:9210").to_s
     expect(handshake).to include(variable('proxy_server')['certificate'], 'certificate required')
+  end
+
+  it 'marks a member down when its VM loses power, without waiting for healthcheck.timeout on the reused connection' do
+    wait_sst_flushed
+    haproxy_log = Lab::LogTail.new(lab.vm('proxy/0'), 'proxy/haproxy.log')
+    lab.power_off(2)
+    wait('proxy/0 to mark mysql/2 down') { haproxy_log.read.include?('members/mysql-2 is DOWN') }
+    lab.power_on(2)
+    wait_healthy
   end
 
   it 'stays available at its DNS name while each instance in turn is stopped' do

@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Each deploy either completes with the database available, or fails while a member still serves and says how to proceed.
 RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :cluster do
-  base = ClusterSpec::SMALL
+  base = ClusterSpec::MINIMAL
   ClusterSpec.with_lab(self, 'topo', ops: base)
 
   # Deploys with the given manifest values replaced, by ops file path.

@@ -4,7 +4,7 @@ require_relative 'support/client_load'
 
 # The examples are consecutive steps of one upgrade. A client writes through the proxy throughout.
 RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggregate_failures, order: :defined, type: :cluster do
-  ClusterSpec.with_lab_and_client(self, 'upgrade', series: '10.11', ops: ClusterSpec::SMALL_WITH_PROXY)
+  ClusterSpec.with_lab_and_client(self, 'upgrade', series: '10.11', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   def check(instance) = ctl(instance, 'upgrade-check').then { |result| [result.status, result.text] }
   def series = lab.members.map { |i| value(i, 'SELECT VERSION()')[/\d+\.\d+/] }

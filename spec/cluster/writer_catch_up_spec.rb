@@ -4,7 +4,7 @@ require_relative 'support/client_load'
 
 RSpec.describe 'a change of the writer while members lag', type: :cluster do
   properties = ClusterSpec::CLIENT_PROPERTIES.merge('proxy.healthcheck.timeout' => '10s', 'mariadb.network_profile' => 'wan')
-  ClusterSpec.with_lab(self, 'catchup', ops: ClusterSpec::SMALL_WITH_PROXY, properties: properties)
+  ClusterSpec.with_lab(self, 'catchup', ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
 
   let(:locks) { Hash.new { |all, member| all[member] = Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT) } }
   let(:note) { SecureRandom.hex(4) }

@@ -6,7 +6,7 @@ require_relative 'cluster_helpers'
 
 # Helpers for specs of the backup job.
 module BackupHelpers
-  OPS = (ClusterSpec::SMALL + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')]).freeze
+  OPS = (ClusterSpec::MINIMAL + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')]).freeze
   BINLOG_OPS = [*OPS, File.join(RELEASE_DIR, 'templates/ops/backup-binlogs.yml')].freeze
   # Properties that keep the repository on the lab's share, which is `share` in the lab's directory on the host.
   SHARE = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share', 'backup.interval' => '1s' }.freeze

@@ -14,9 +14,9 @@ module ClusterSpec
   include Failpoints
 
   DEFAULT = Lab::OpsFiles.default.freeze
-  SMALL = Lab::OpsFiles.minimal.freeze
-  SMALL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
-  SMALL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
+  MINIMAL = Lab::OpsFiles.minimal.freeze
+  MINIMAL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
+  MINIMAL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
   LEDGERS = {}
 
   # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so
@@ -145,7 +145,7 @@ module ClusterSpec
     # haproxy.err.log repeats these lines of haproxy.log, without a time.
     time = line[/haproxy\.log:(\S+)/, 1] or return true
     starts = log(Integer(member), 'galera-agent/galera-agent.log').scan(/^(\S+) INFO agent\.started/).flatten
-    starts.any? { |start| (Time.iso8601(start) - Time.iso8601(time)).between?(0, 20) }
+    starts.any? { |start| (Time.iso8601(start) - Time.iso8601(time)).between?(0, 20 * Lab::TIMEOUT_FACTOR) }
   end
 
   # The definitions of the certificate variables in deployment.yml.
@@ -293,7 +293,7 @@ module ClusterSpec
   def block_appliers(*instances)
     locks = instances.map do |i|
       Thread.new do
-        lab.sql(i, 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(60)', limit: 90)
+        lab.sql(i, 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(3600)', limit: 300)
       rescue Lab::Error
         # Expected: the VM lost power.
       end

@@ -38,6 +38,8 @@ check_labs_removed() {
   while read -r lab; do
     if compgen -G "/run/netns/mg-$lab-*" >/dev/null; then echo "error: lab $lab left network namespaces behind"; return 1; fi
   done <"$LAB_NAMES"
+  # By the time of `clean_up`, another run may be using these names.
+  rm "$LAB_NAMES"
 }
 
 kill_tree() {
@@ -59,6 +61,7 @@ trap clean_up EXIT
 # few short files that redeploy many times or wait for long timeouts.
 slowest_first() {
   local slow='topology|tls_migration|rolling_deploy|ca_rotation|even_partition|exhausted_resources|user_guide|bosh_hooks|forced_bootstrap|sst_interruption'
+  slow+='|auto_recovery|proxy'
   xargs -r stat --format '%s %n' | awk -v slow="/($slow)_spec" '{ print $1 + ($2 ~ slow ? 1000000 : 0), $2 }' | LC_ALL=C sort -rn | cut -d ' ' -f 2
 }
 

@@ -129,6 +129,9 @@ RSpec.describe 'automatic recovery', type: :cluster do
       isolate_and_wait(2)
       wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
       write(0, 'the rejected member does not have this')
+      # A running member can only receive an IST, and Galera does not sync the gcache that the donor needs for it.
+      expect_nothing_lost([0, 1])
+      [0, 1].each { |i| expect(lab.exec(i, 'sync', data_path(i, 'galera.cache'))).to be_ok }
       # Block its agent, or the two would see that it is behind and abort PC recovery.
       close_group_port(2, 9200)
       stale_pid = lab.mariadbd(2)

@@ -345,7 +345,8 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_off(*lab.members)
     each_data_directory do |data|
       # Overwrite in place, so that the files keep their inodes.
-      Lab.run!('rsync', '-a', '--delete', '--inplace', '--ignore-times', "#{data}.before/", data)
+      (Dir.glob('**/*', base: data) - Dir.glob('**/*', base: "#{data}.before")).each { |newer| FileUtils.rm_rf("#{data}/#{newer}") }
+      Lab.run!('cp', '-a', "#{data}.before/.", data)
       FileUtils.rm_rf("#{data}.before")
     end
     remove_saved_views

@@ -2,8 +2,22 @@
 
 require_relative 'support/client_load'
 
+RSpec.shared_context 'with probes of the proxies' do
+  # Opens a new connection through the proxy. The output is the name of the member that serves it.
+  def new_client(proxy, port = 3306)
+    command = ['mariadb', '--no-defaults', '-h', lab.address(proxy), '-P', port.to_s, '-u', 'client', '--password=secret', '--connect-timeout=10', '-BNe', 'SELECT @@wsrep_node_name']
+    lab.exec('proxy/1', *command)
+  end
+
+  def haproxy(proxy, command) = lab.exec(proxy, 'socat', '-t', '5', '-', 'UNIX-CONNECT:/var/vcap/sys/run/proxy/haproxy.sock', stdin: "#{command}\n").out
+  def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+  # BOSH DNS runs the health script as vcap.
+  def dns_healthy(instance, job) = lab.exec(instance, *%w[setpriv --reuid=vcap --regid=vcap --init-groups], "/var/vcap/jobs/#{job}/bin/dns/healthy")
+end
+
 # Two proxies on their own VMs, with a client writing continuously through each.
 RSpec.describe 'the proxy', :gate, type: :cluster do
+  include_context 'with probes of the proxies'
   ops = ClusterSpec::DEFAULT + Lab::OpsFiles.named('smoke-tests')
   drain_seconds = 10 * Lab::TIMEOUT_FACTOR
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
@@ -27,23 +41,13 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     [stats, other].each { |f| RSpec.configuration.reporter.message("  #{f}") }
   end
 
-  # Opens a new connection through the proxy. The output is the name of the member that serves it.
-  def new_client(proxy, port = 3306)
-    command = ['mariadb', '--no-defaults', '-h', lab.address(proxy), '-P', port.to_s, '-u', 'client', '--password=secret', '--connect-timeout=10', '-BNe', 'SELECT @@wsrep_node_name']
-    lab.exec('proxy/1', *command)
-  end
-
   def writers = clients.map(&:served_by)
   def current_writer = writers.first
   def others = lab.members - [current_writer]
 
-  def haproxy(proxy, command) = lab.exec(proxy, 'socat', '-t', '5', '-', 'UNIX-CONNECT:/var/vcap/sys/run/proxy/haproxy.sock', stdin: "#{command}\n").out
   def up?(proxy, member) = haproxy(proxy, 'show stat').lines.any? { |l| l.start_with?("members,#{member.tr('/', '-')},") && l.split(',')[17].start_with?('UP') }
   def wait_up(member) = wait("both proxies to mark #{member} up") { %w[proxy/0 proxy/1].all? { |p| up?(p, member) } }
   def wait_writer(*members) = wait("the writer to be one of #{members.join(', ')}, for all clients") { writers.uniq.size == 1 && members.include?(current_writer) }
-  def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
-  # BOSH DNS runs the health script as vcap.
-  def dns_healthy(instance, job) = lab.exec(instance, *%w[setpriv --reuid=vcap --regid=vcap --init-groups], "/var/vcap/jobs/#{job}/bin/dns/healthy")
   def dns_name(instance) = Lab::Dns.name_of(lab.vm(instance).instance)
   def proxy_log(proxy) = log(proxy, 'proxy/galera-proxy.log')
 
@@ -272,8 +276,16 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     RSpec.configuration.reporter.message("  #{ledger.size} writes were acknowledged in total, 0 of them lost") if expect_nothing_lost
   end
 
-  # Runs last, because it replaces the cluster.
-  it 'does not route to another cluster that has taken over the address of a member', gate: false do
+  def members_except(member) = lab.members - [member]
+end
+
+# With DNS names, a new instance never has the address of an old one.
+RSpec.describe 'a proxy that reaches the members by IP address', type: :cluster do
+  include_context 'with probes of the proxies'
+  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY,
+                                      properties: ClusterSpec::CLIENT_PROPERTIES.merge('proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308))
+
+  it 'does not route to another cluster that has taken over the address of a member' do
     address = lab.address('mysql/0')
     lab.members.each { |i| lab.vm(i).remove.then { lab.vm(i).remove_disk } }
     lab.change_instances { |all| all.reject { |it| it['group'] == 'mysql' } }
@@ -294,6 +306,4 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     lab.start('proxy/0')
     wait('the updated proxy to serve') { new_client('proxy/0').out == "mysql/0\n" }
   end
-
-  def members_except(member) = lab.members - [member]
 end

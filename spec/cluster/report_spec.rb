@@ -20,7 +20,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
   # Unpacks the bundle and returns { path => content }.
   def unpacked(instance, bundle)
     Dir.mktmpdir do |dir|
-      system('tar', 'xzf', lab.vm(instance).vcap(bundle.delete_prefix('/var/vcap/')), '-C', dir, exception: true)
+      system('tar', 'xzf', lab.vm(instance).path(bundle), '-C', dir, exception: true)
       base = File.join(dir, Dir.children(dir).first)
       Dir.glob('**/*', base: base).select { |f| File.file?(File.join(base, f)) }.to_h { |f| [f, File.read(File.join(base, f))] }
     end

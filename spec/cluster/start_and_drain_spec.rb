@@ -55,11 +55,12 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
   end
 
   describe 'after a crash' do
+    before { write(0, "before #{SecureRandom.hex(4)}") }
+
     # Covers: Q9, Q19
     it 'monit restarts the member, which rejoins by IST instead of SST', :gate do
       before = lab.mariadbd(1)
       log_offset = log(1, 'mariadb/mariadb.err.log').size
-      write(0, 'before the crash')
       lab.kill(1)
       write(0, 'during the crash')
       wait('a new mariadbd on mysql/1') { (now = lab.mariadbd(1)) && now != before }

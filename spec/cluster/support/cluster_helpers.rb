@@ -169,14 +169,14 @@ module ClusterSpec
     command = ['curl', '--silent', '--show-error', '--max-time', (limit * Lab::TIMEOUT_FACTOR).to_s, '-X', method, '-w', '\n%{http_code}']
     command += ['-u', credentials(from).join(':')] if auth
     command += ['-H', 'Content-Type: application/json', '-d', body.is_a?(String) ? body : JSON.dump(body)] if body
-    result = lab.exec(from, *command, *agent_url(instance, path), limit: limit + 5)
+    result = lab.exec(from, *command, *agent_url(instance, path, from), limit: limit + 5)
     *lines, status = result.out.lines
     [status.to_i, lines.join.chomp]
   end
 
-  # Returns curl's arguments for a path on the agent.
-  def agent_url(instance, path)
-    tls = agent_config(instance)['tls']
+  # Returns curl's arguments for a path on the agent or arbitrator, with the TLS files of the member `from`.
+  def agent_url(instance, path, from)
+    tls = agent_config(from)['tls']
     return ["http://#{lab.address(instance)}:9200#{path}"] if tls.nil? || tls['allow_plaintext']
     dir = File.dirname(tls.fetch('certificate'))
     client = tls['client_ca'] ? %W[--cert #{dir}/client.pem --key #{dir}/client.key] : []

@@ -136,6 +136,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       close_group_port(2, 9200)
       stale_pid = lab.mariadbd(2)
       power_cycle_with_stale_peer { rejected_by_first_member?(2) }
+      wait('PC recovery to complete') { [0, 1].all? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
       open_group_port(2)
       wait_healthy
       expect_nothing_lost

@@ -28,9 +28,10 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
 
   def bundle_of(text) = text[%r{/var/vcap/\S+/bundle\.tar\.gz}] || raise("no bundle in:\n#{text}")
 
+  # Flushed, because a later example cuts the power, which would leave an empty file.
   define_method(:hook) do |kind, script, on: lab.instances, name: '10-test'|
     on.each do |i|
-      lab.exec(i, 'sh', '-c', "mkdir -p #{hooks}/#{kind} && cat > #{hooks}/#{kind}/.new && chmod 755 #{hooks}/#{kind}/.new && mv #{hooks}/#{kind}/.new #{hooks}/#{kind}/#{name}", stdin: "#!/bin/sh\n#{script}\n")
+      lab.exec(i, 'sh', '-c', "mkdir -p #{hooks}/#{kind} && cat > #{hooks}/#{kind}/.new && chmod 755 #{hooks}/#{kind}/.new && mv #{hooks}/#{kind}/.new #{hooks}/#{kind}/#{name} && sync -f #{hooks}", stdin: "#!/bin/sh\n#{script}\n")
     end
   end
 

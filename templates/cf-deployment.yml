@@ -50,7 +50,6 @@
   - {name: bootstrap, release: mariadb-galera}
   - {name: check-data, release: mariadb-galera}
   - {name: diagnose, release: mariadb-galera}
-  - {name: forecast, release: mariadb-galera}
   - {name: report, release: mariadb-galera}
 - type: replace
   path: /variables/-

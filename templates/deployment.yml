@@ -80,9 +80,6 @@ instance_groups:
   - name: diagnose
     release: mariadb-galera
     properties: {}
-  - name: forecast
-    release: mariadb-galera
-    properties: {}
   - name: report
     release: mariadb-galera
     properties: {}

@@ -26,12 +26,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
   describe 'pre-stop and drain' do
     # Covers: Q12, S1
     it 'refuse when the remaining members would lose quorum, and say what to do', :gate do
-      restart = -> { JSON.parse(ctl(0, 'forecast', '--json').out).dig('forecast', 'restart') }
-      wait('a forecast that all members can restart') { restart.call == { 'order' => %w[mysql/0 mysql/1 mysql/2], 'refused_by' => nil } }
       lab.power_off(2)
       wait_healthy_among([0, 1])
       expect_stop_refused(1, %r{mysql/1 cannot leave: it would leave 1 serving; .*not reachable: mysql/2: .*--skip-drain})
-      wait('a forecast that the first member would refuse') { restart.call&.fetch('refused_by') == 'mysql/0' }
       expect { lab.stop(0) }.to raise_error(Lab::Error, %r{mysql/0 cannot leave})
     end
 

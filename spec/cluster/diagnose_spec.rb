@@ -68,33 +68,6 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(document['connectivity'].size).to eq(6)
   end
 
-  # ci/test forecast tests the other failures.
-  it 'forecasts from the current settings as errand output, JSON and metrics, and a member rejoins as predicted', restarts: true do
-    forecast = -> { JSON.parse(ctl(0, 'forecast', '--json').out)['forecast'] || {} }
-    forecast_case = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['targets']] == failure } || {} }
-    wait_sst_flushed
-    wait('the write rate and data size to be measured') { forecast.call.then { |it| it.dig('ist', 'write_volume') && it.dig('sst', 'seconds') } }
-    wait('every member to report durable commits') { lab.members.all? { |i| observation(i).dig('capacity', 'flushes_log_at_commit') } }
-    run = wait('the errand to reach all members') { lab.run_errand('forecast', instance: 1).values.find { |it| it.text.include?('all power STOPS automatic') } }
-    expect([run.status, run.text]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
-    rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
-    wait('commits to be at risk') { forecast_case.call('power').dig('commit_loss', 'type') == 'not_synced' }
-    worst = ['{failure="vm"} 0', '{failure="power"} 1', '{failure="power_and_disk"} 2', '_loses_commits{failure="power"} 1']
-    wait('the forecast metrics') { metrics(0).then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
-
-    expect(forecast_case.call('vm', 'mysql/2')).to include('during_failure' => { 'type' => 'keeps_quorum' }, 'rejoins' => { 'mysql/2' => { 'type' => 'ist' } })
-    before = log(2, 'mariadb/mariadb.err.log').size
-    lab.power_off(2)
-    wait('the forecast for a second lost VM to change') { forecast_case.call('vm', 'mysql/1').dig('during_failure', 'type') == 'blocked' }
-    rows(0, 'INSERT INTO x.t VALUES ()')
-    lab.power_on(2)
-    wait_healthy
-    expect(log(2, 'mariadb/mariadb.err.log')[before..]).to include('IST completed on joiner')
-    wait('the length of the absence to be recorded') { forecast.call['longest_absence_seconds'] }
-  ensure
-    lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
-  end
-
   # Returns { code => message }.
   def warnings(*options) = JSON.parse(ctl(0, *options, 'status', '--json').out).dig('diagnosis', 'warnings').to_h { |w| w.values_at('code', 'message') }
 
@@ -123,6 +96,24 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(wait_warning('IstWindowShort')).to match(/the gcache holds about \d+ (s|min) of writes/)
   ensure
     lab.sql(0, 'DROP TABLE x.wide')
+  end
+
+  it 'measures the durability setting, the write rate and the absence of a member', restarts: true do
+    wait_sst_flushed
+    wait('the gcache and the write rate to be measured') { observation(0)['capacity'].then { |it| it['gcache_bytes'] == 16 << 20 && it['write_rate'] } }
+    rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
+    wait('the warning about unflushed commits') { warnings['CommitsNotSynced']&.include?('mysql/1') }
+
+    before = log(2, 'mariadb/mariadb.err.log').size
+    lab.power_off(2)
+    wait_healthy_among([0, 1])
+    rows(0, 'INSERT INTO x.t VALUES ()')
+    lab.power_on(2)
+    wait_healthy
+    expect(log(2, 'mariadb/mariadb.err.log')[before..]).to include('IST completed on joiner')
+    wait('the length of the absence to be recorded') { observation(0).dig('journal_stats', 'longest_peer_absence_secs') }
+  ensure
+    lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
   end
 
   # Covers: T12

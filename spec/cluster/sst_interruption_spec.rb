@@ -76,10 +76,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait_healthy(limit: 240)
     expect(log(2)).to include('the previous SST was interrupted and will be retried')
     wait('all SST scripts to exit') { lab.members.all? { |i| scripts(i).empty? } }
-    forecast = -> { JSON.parse(lab.exec(0, '/var/vcap/jobs/forecast/bin/run', '--json').out).dig('forecast', 'sst', 'last') }
-    measured = wait('the SST to be measured') { observation(2).dig('journal_stats', 'last_sst') }
-    expect(measured).to include('seconds' => be >= 5, 'bytes' => be > 10 << 20)
-    wait('the forecast to use the measurement') { forecast.call == measured }
+    measured = wait('the SST to be measured') { observation(2).dig('journal_stats', 'recent_events').find { |it| it['event'] == 'sst.measured' } }
+    expect(measured['details']).to include('seconds' => be >= 5)
   end
 
   # The listener runs under `timeout`, which is in neither mariadbd's nor the script's process group.

@@ -90,7 +90,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
       expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1")).to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
       expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-ctl])
       tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
-      { 'galera-ctl fore' => 'forecast', 'galera-ctl maintenance on --rea' => '--reason', 'galera-ctl backup restore --conf' => '--confirm-data-loss --config', 'galera-ctl hea' => '' }.each do |typed, word|
+      { 'galera-ctl swi' => 'switchover', 'galera-ctl maintenance on --rea' => '--reason', 'galera-ctl backup restore --conf' => '--confirm-data-loss --config', 'galera-ctl hea' => '' }.each do |typed, word|
         script = "#{share}/bash-completion/completions/#{typed.split.first}.bash"
         expect(Open3.capture2e('bash', '-c', tab, script, *typed.split).first.strip).to eq(word)
       end
@@ -179,9 +179,8 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     expect(wrong).to eq({})
   end
 
-  it 'keep the README within 150 lines, and show a forecast taken from real output' do
+  it 'keep the README within 150 lines' do
     expect(read('README.md').lines.size).to be <= 150
-    expect(read('docs/src/explanation/forecast.md')).to include(read('spec/golden/forecast/unsafe-settings.txt'))
   end
 
   it 'link only to files and headings that exist, and never out of the book' do

@@ -139,7 +139,7 @@ RSpec.describe 'templates/', type: :rendering do
     expect(group['instances']).to eq(3)
     expect(group['azs'].size).to eq(3)
     expect(group['persistent_disk_type']).not_to be_nil
-    expect(group['jobs'].map { |j| j['name'] }).to include('mariadb', 'galera-agent', 'bootstrap', 'diagnose', 'forecast', 'report')
+    expect(group['jobs'].map { |j| j['name'] }).to include('mariadb', 'galera-agent', 'bootstrap', 'diagnose', 'report')
   end
 
   it 'has two proxies, TLS on every connection, a buffer pool sized to the VM and an admin user' do

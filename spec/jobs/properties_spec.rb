@@ -4,7 +4,7 @@ require_relative 'support/rendering'
 
 RSpec.describe 'properties', type: :rendering do
   jobs = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort
-  required = { 'mariadb' => {}, 'galera-agent' => { 'password' => 'x' }, 'bootstrap' => {}, 'forecast' => {},
+  required = { 'mariadb' => {}, 'galera-agent' => { 'password' => 'x' }, 'bootstrap' => {},
              'proxy' => { 'stats' => { 'password' => 'x' } }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'arbitrator' => {}, 'report' => {},
              'backup' => {} }
   tls = { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }, 'server' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } }

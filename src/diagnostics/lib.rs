@@ -2,7 +2,6 @@
 //!
 //! - [`diagnosis`]: classifies the cluster and each member, with evidence, warnings and advice.
 //! - [`status_page`]: renders a diagnosis for a terminal, a browser or as JSON.
-//! - [`forecast`]: predicts the effect of VM, disk, AZ and network failures on the running cluster.
 //! - [`timeline`]: merges the members' error logs and journals into an incident timeline.
 //! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
 //! - [`unfinished_operations`]: lists the operations that maintenance mode interrupts.
@@ -13,7 +12,6 @@
 pub mod backup_summary;
 pub mod consistency_summary;
 pub mod diagnosis;
-pub mod forecast;
 pub mod maintenance_exit;
 pub mod status_page;
 pub mod timeline;

@@ -6,9 +6,9 @@ use std::path::Path;
 use anyhow::Result;
 use galera::wsrep::WsrepStatus;
 use protocol::rules::position::determine_position_status;
+use protocol::types::capacity::Capacity;
 use protocol::types::cluster_topology::Member;
 use protocol::types::control::{ControlReply, ControlRequest};
-use protocol::types::gcache_and_write_rate::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
 use protocol::types::observation::{
     HostStatus, ListeningPorts, MemberIdentity, Observation, SqlProbe, SupervisorPollResult,
@@ -90,7 +90,7 @@ pub fn observe_files_and_processes(
         wsrep,
         disk,
         host: HostStatus::default(),
-        capacity: ForecastMeasurements::default(),
+        capacity: Capacity::default(),
         journal_stats: JournalStats::default(),
         peer_ports: Vec::new(),
         arbitrators: Vec::new(),

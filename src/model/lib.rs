@@ -14,7 +14,7 @@
 //! - `world`, `actions`: the state of the model and its transitions.
 //! - `galera_sim`, `promotion`: simulated Galera.
 //! - `supervisor`, `coordinator`, `operator`, `observe`: adapters between the model and the production code.
-//! - `tests`, `effect_order_check`, `eviction_check`, `forecast_check`: the model runs.
+//! - `tests`, `effect_order_check`, `eviction_check`: the model runs.
 //! - `proptests`, `regressions`: tests that span several rules and do not use the model checker.
 #![cfg(test)]
 
@@ -22,7 +22,6 @@ mod actions;
 mod coordinator;
 mod effect_order_check;
 mod eviction_check;
-mod forecast_check;
 mod galera_sim;
 mod observe;
 mod operator;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Instant;
 
-use protocol::types::gcache_and_write_rate::{TARGET_IST_WINDOW, WriteRate};
+use protocol::types::capacity::{TARGET_IST_WINDOW, WriteRate};
 
 /// Computes the write rate from samples of the server's write set byte counters over the last [`TARGET_IST_WINDOW`].
 #[derive(Debug, Default)]

@@ -16,11 +16,11 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use crate::rules::eviction::ViewMembership;
 use crate::state::{AppliedBeforeViewCheckpoint, KnownMember, MemberState, MemberStateFields, PendingEpoch};
 use crate::types::auto_recovery_property::AutoRecovery;
+use crate::types::capacity::Capacity;
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::epoch::{Epoch, EpochHistory, RestoreRecord};
 use crate::types::fence::Fence;
-use crate::types::gcache_and_write_rate::ForecastMeasurements;
 use crate::types::journal_stats::JournalStats;
 use crate::types::maintenance::{
     LocalMaintenanceRecords, MaintenanceModeState, MaintenanceRecord, MaintenanceScope, OverrideAndCooldownStatus,
@@ -126,7 +126,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             gcache_state_uuid: Some(STATE_UUID),
         },
         host: HostStatus::default(),
-        capacity: ForecastMeasurements::default(),
+        capacity: Capacity::default(),
         journal_stats: JournalStats::default(),
         peer_ports: Vec::new(),
         arbitrators: Vec::new(),

@@ -141,12 +141,12 @@ paths:
                     required: [free_bytes, total_bytes, disk_usage, free_inodes, write_latency_ms, datadir_write_error, datadir_write_error_secs, tmpdir_write_error, tmpdir_write_error_secs, logdir_write_error, ephemeral_free_bytes, swapped_bytes, clock_unix_secs, load_average]
                   capacity:
                     type: object
-                    description: Settings and sizes that the failure forecast uses
-                    required: [flushes_log_at_commit, gcache_bytes, write_rate, datadir_bytes]
+                    description: The durability setting, the gcache size and the write rate
+                    required: [flushes_log_at_commit, gcache_bytes, write_rate]
                   journal_stats:
                     type: object
                     description: Statistics and recent events from the member's journal
-                    required: [last_sst, crashes_last_day, oom_kills_last_day, longest_peer_absence_secs, recent_events]
+                    required: [crashes_last_day, oom_kills_last_day, longest_peer_absence_secs, recent_events]
                   peer_ports:
                     type: array
                     description: Results of TCP connects from this VM to each peer's agent port and Galera port

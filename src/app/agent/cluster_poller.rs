@@ -10,7 +10,6 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Result;
 use diagnostics::diagnosis::{ClusterCode, Diagnosis, HealthClass, diagnose};
-use diagnostics::forecast::{FailureForecast, ForecastUnavailable, forecast_failures};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::journal::Journal;
@@ -36,7 +35,6 @@ const STARTUP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(super) struct DiagnosedClusterPoll {
     pub(super) diagnosis: Diagnosis,
-    pub(super) forecast: Result<FailureForecast, ForecastUnavailable>,
     pub(super) peers: Vec<PeerStatus>,
     pub(super) wall_time: SystemTime,
     pub(super) polled_at: Instant,
@@ -134,7 +132,6 @@ impl ClusterPoller {
             .is_some();
         let poll = DiagnosedClusterPoll {
             peer_served_at,
-            forecast: forecast_failures(&self.config.cluster, &peers),
             wall_time: SystemTime::now(),
             reachable_count: peers.iter().filter(|v| v.observation().is_some()).count(),
             polled_at: Instant::now(),

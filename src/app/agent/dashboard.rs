@@ -12,8 +12,6 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, X_CONTENT_TYPE_
 use axum::response::{Html, IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use diagnostics::forecast::FailureForecast;
-use diagnostics::forecast::render::ForecastText;
 use diagnostics::status_page::StatusPage;
 use diagnostics::status_page::overview::ClusterOverview;
 use diagnostics::timeline::journal_text::describe_journal_event;
@@ -38,7 +36,6 @@ struct Dashboard<'a> {
     polled_at: String,
     backups: Vec<DashboardBackup<'a>>,
     events: Vec<DashboardEvent<'a>>,
-    forecast: Option<ForecastText>,
     /// Whether the dashboard refreshes itself. Opt-in, because each reload makes a screen reader start over.
     auto_refresh: bool,
 }
@@ -56,14 +53,13 @@ struct DashboardEvent<'a> {
 }
 
 impl<'a> Dashboard<'a> {
-    fn new(page: &StatusPage<'a>, forecast: Option<&FailureForecast>, auto_refresh: bool) -> Dashboard<'a> {
+    fn new(page: &StatusPage<'a>, auto_refresh: bool) -> Dashboard<'a> {
         Dashboard {
             overview: ClusterOverview::new(page),
             observer: page.observer,
             polled_at: format_date_and_time(&humantime::format_rfc3339_seconds(page.observed_at).to_string()),
             backups: list_newest_backups(page.peers),
             events: list_newest_events(page.peers),
-            forecast: forecast.map(ForecastText::from_forecast),
             auto_refresh,
         }
     }
@@ -92,7 +88,7 @@ pub(super) async fn handle_dashboard(State(agent): State<Arc<AgentState>>, RawQu
     let policy = content_security_policy();
     let headers =
         [(CONTENT_SECURITY_POLICY, policy.as_str()), (CACHE_CONTROL, "no-store"), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
-    match Dashboard::new(&page, cluster_poll.forecast.as_ref().ok(), query.as_deref() == Some("live")).render() {
+    match Dashboard::new(&page, query.as_deref() == Some("live")).render() {
         Ok(html) => (headers, Html(html)).into_response(),
         Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, format!("could not render the dashboard: {e}")),
     }
@@ -177,7 +173,7 @@ mod tests {
         ];
         let (diagnosis, observed_at) = (&diagnose(&cluster_of_size(3), &peers), std::time::UNIX_EPOCH);
         let page = StatusPage { cluster: HOSTILE, observer: HOSTILE, observed_at, diagnosis, peers: &peers };
-        let mut dashboard = Dashboard::new(&page, None, false);
+        let mut dashboard = Dashboard::new(&page, false);
         change(&mut dashboard);
         dashboard.render().unwrap()
     }

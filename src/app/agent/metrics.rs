@@ -11,7 +11,6 @@ use axum::extract::State;
 use axum::routing::get;
 use consistency::store::ConsistencyRecord;
 use diagnostics::consistency_summary::data_check_result;
-use diagnostics::forecast::FailureForecast;
 use diagnostics::status_page::overview::is_writer;
 use galera::timestamp::Timestamp;
 use host::agent_api::routes;
@@ -232,22 +231,6 @@ fn write_cluster_metrics(writer: &mut MetricsWriter, member: &str, cluster_poll:
     }
     writer.write(catalog::DIAGNOSIS_CHANGES_TOTAL, cluster_poll.diagnosis_changes as f64);
     writer.write(catalog::HOOK_FAILURES_TOTAL, cluster_poll.hook_failures as f64);
-    if let Ok(forecast) = &cluster_poll.forecast {
-        write_forecast_metrics(writer, forecast);
-    }
-}
-
-fn write_forecast_metrics(writer: &mut MetricsWriter, forecast: &FailureForecast) {
-    for (kind, cases) in forecast.cases_by_kind() {
-        let worst = cases.iter().map(|case| case.severity() as u8).max().unwrap_or_default();
-        writer.write_labeled(catalog::FORECAST, &[kind.as_str()], worst);
-    }
-    for (kind, cases) in forecast.cases_by_kind() {
-        let loses_commits = cases.iter().any(|case| case.commit_loss.is_some());
-        writer.write_labeled(catalog::FORECAST_LOSES_COMMITS, &[kind.as_str()], loses_commits);
-    }
-    writer.write_if_known(catalog::FORECAST_IST_WINDOW_SECONDS, forecast.transfers.ist_window_secs());
-    writer.write_if_known(catalog::FORECAST_SST_SECONDS, forecast.transfers.sst_duration_secs());
 }
 
 fn write_process_metrics(writer: &mut MetricsWriter) {

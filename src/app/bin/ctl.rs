@@ -17,7 +17,6 @@ use tooling::cli::{self, examples};
 use crate::ctl::backup::BackupArgs;
 use crate::ctl::bootstrap::BootstrapArgs;
 use crate::ctl::check_data::CheckDataArgs;
-use crate::ctl::forecast::ForecastArgs;
 use crate::ctl::journal_events::EventsArgs;
 use crate::ctl::maintenance::MaintenanceArgs;
 use crate::ctl::rejoin::RejoinArgs;
@@ -162,9 +161,6 @@ enum CtlSubcommand {
         ("Check one table at full speed", "galera-ctl check-data --table shop.orders --rows-per-second 0"),
     ]))]
     CheckData(CheckDataArgs),
-    /// Predict the effect of a VM, disk, AZ or power failure
-    #[command(after_help = examples(&[("Show which failures the cluster survives", "galera-ctl forecast")]))]
-    Forecast(ForecastArgs),
     /// Check whether the cluster can be upgraded to MariaDB 11.8
     ///
     /// The check is read-only. The exit code is 3 if something blocks the upgrade.
@@ -230,7 +226,6 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::Diagnose(options) => {
             return status::run_status(&ctl_config.client_config()?, options, StatusVerbosity::Full);
         }
-        CtlSubcommand::Forecast(args) => return args.run(&ctl_config.client_config()?),
         CtlSubcommand::Seqno(_) | CtlSubcommand::State(_) | CtlSubcommand::Events(_) | CtlSubcommand::Sql(_) => {}
         // The remaining subcommands call agents. Fail early if a standalone configuration lacks the settings for that.
         _ => drop(ctl_config.client_config()?),
@@ -259,7 +254,6 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::Backup(_)
         | CtlSubcommand::Timeline(_)
         | CtlSubcommand::Status(_)
-        | CtlSubcommand::Diagnose(_)
-        | CtlSubcommand::Forecast(_) => Ok(ProgramExit::Done),
+        | CtlSubcommand::Diagnose(_) => Ok(ProgramExit::Done),
     }
 }

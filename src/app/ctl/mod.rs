@@ -1,6 +1,6 @@
 //! The subcommands of `galera-ctl`. Several BOSH errands are thin wrappers around them.
 //!
-//! - Inspect the cluster: [`status`] (also `diagnose`), [`forecast`], [`check_data`], [`upgrade_check`].
+//! - Inspect the cluster: [`status`] (also `diagnose`), [`check_data`], [`upgrade_check`].
 //! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`journal_events`].
 //! - Investigate an incident: [`report`], [`timeline`].
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
@@ -13,7 +13,6 @@ pub mod backup;
 pub mod bootstrap;
 pub mod check_data;
 pub mod check_data_errand;
-pub mod forecast;
 pub mod galera_ctl_yml;
 pub mod journal_events;
 pub mod local_status;

@@ -180,15 +180,6 @@ metrics! {
          counted.";
     HOOK_FAILURES_TOTAL = counter "mariadb_galera_hook_failures_total" []
         "Number of on-diagnosis hooks that failed since the agent started.";
-    FORECAST = gauge "mariadb_galera_forecast" [failure]
-        "Worst predicted outcome for each type of failure: 0 = no outage, 1 = outage with automatic recovery, 2 = \
-         outage that requires manual recovery.";
-    FORECAST_LOSES_COMMITS = gauge "mariadb_galera_forecast_loses_commits" [failure]
-        "1 if this type of failure could cause the loss of committed transactions, otherwise 0.";
-    FORECAST_IST_WINDOW_SECONDS = gauge "mariadb_galera_forecast_ist_window_seconds" []
-        "Estimate of how long a member can be down and still rejoin by IST instead of SST, in seconds.";
-    FORECAST_SST_SECONDS = gauge "mariadb_galera_forecast_sst_seconds" []
-        "Estimated duration of an SST, in seconds.";
 }
 
 metrics! {

@@ -68,7 +68,7 @@ fn metrics_reference_is_current() {
         ("Replication", "The agent exports its member's view of Galera.", catalog_rows(catalog::REPLICATION_METRICS)),
         ("Disks and certificates", HOST_INTRODUCTION, catalog_rows(catalog::HOST_METRICS)),
         ("Backups", BACKUP_INTRODUCTION, catalog_rows(catalog::BACKUP_METRICS)),
-        ("Diagnosis and forecast", CLUSTER_INTRODUCTION, catalog_rows(catalog::CLUSTER_METRICS)),
+        ("Diagnosis", CLUSTER_INTRODUCTION, catalog_rows(catalog::CLUSTER_METRICS)),
         ("MariaDB", SERVER_INTRODUCTION, catalog_rows(&server_metrics)),
         ("Arbitrator", ARBITRATOR_INTRODUCTION, catalog_rows(catalog::ARBITRATOR_METRICS)),
         ("Proxy", PROXY_INTRODUCTION, proxy_rows(&proxy_template)),

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use galera::log_markers::log_markers_of_last_run;
 use galera::wsrep::WsrepStatus;
 use protocol::state::MemberState;
+use protocol::types::capacity::Capacity;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::datadir::{DatadirState, FileState};
-use protocol::types::gcache_and_write_rate::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
 use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{
@@ -208,7 +208,7 @@ fn observation_from_log(
             gcache_state_uuid: None,
         },
         host: HostStatus::default(),
-        capacity: ForecastMeasurements::default(),
+        capacity: Capacity::default(),
         journal_stats: JournalStats::default(),
         peer_ports: Vec::new(),
         arbitrators: Vec::new(),

@@ -7,10 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use galera::timestamp::Timestamp;
-use protocol::types::journal_stats::{
-    JournalStats, OOM_KILLED_EVENT, ParsedJournalLine, SST_MEASURED_EVENT, SstMeasurement,
-};
-use serde::Deserialize;
+use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, ParsedJournalLine, SST_MEASURED_EVENT};
 use serde_json::Value;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -40,7 +37,6 @@ pub fn compute_journal_stats(journal: &str, now: Timestamp) -> JournalStats {
         let Some(at) = Timestamp::parse(&entry.at) else { continue };
         let within = |window| at >= now.saturating_sub(window);
         match entry.event.as_str() {
-            SST_MEASURED_EVENT => stats.last_sst = SstMeasurement::deserialize(&entry.details).ok(),
             OOM_KILLED_EVENT => stats.oom_kills_last_day += usize::from(within(DAY)),
             "mariadbd.crashed" => stats.crashes_last_day += usize::from(within(DAY)),
             // View changes while this member was down are unknown, so start over.

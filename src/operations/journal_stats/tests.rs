@@ -21,13 +21,11 @@ fn stats_from(events: &[(u64, &str, Value)]) -> JournalStats {
 
 // Covers: T12
 #[test]
-fn crashes_count_for_a_day_and_only_last_sst_is_kept() {
-    let sst = |seconds| SstMeasurement { at: Timestamp(1), bytes: 2, seconds };
-    let mut events = vec![(9000, SST_MEASURED_EVENT, json!(sst(9))), (8000, SST_MEASURED_EVENT, json!(sst(7)))];
-    events.extend([25, 24, 1].map(|ago| (ago, "mariadbd.crashed", json!({}))));
+fn crashes_count_for_a_day() {
+    let mut events = [25, 24, 1].map(|ago| (ago, "mariadbd.crashed", json!({}))).to_vec();
     events.extend([25, 1].map(|ago| (ago, OOM_KILLED_EVENT, json!({}))));
     let actual = stats_from(&events);
-    assert_eq!((actual.crashes_last_day, actual.oom_kills_last_day, actual.last_sst), (2, 1, Some(sst(7))));
+    assert_eq!((actual.crashes_last_day, actual.oom_kills_last_day), (2, 1));
 }
 
 #[test]

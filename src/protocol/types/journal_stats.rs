@@ -1,11 +1,11 @@
-//! Statistics from a member's event journal: recent crashes, SSTs and peer absences. They are for diagnostics only; no
+//! Statistics from a member's event journal: recent crashes and peer absences. They are for diagnostics only; no
 //! join, leave or bootstrap decision uses them.
 
-use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// Name of the journal event whose details are an [`SstMeasurement`].
+/// Name of the journal event for a received SST. Its `seconds` run from the first bytes until the server had opened
+/// the data.
 pub const SST_MEASURED_EVENT: &str = "sst.measured";
 /// Name of the journal event for a kill by the kernel's out-of-memory killer.
 pub const OOM_KILLED_EVENT: &str = "oom.killed";
@@ -13,24 +13,12 @@ pub const OOM_KILLED_EVENT: &str = "oom.killed";
 /// A summary of a member's event journal, published in its observation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalStats {
-    /// The last SST that this member received.
-    pub last_sst: Option<SstMeasurement>,
     pub crashes_last_day: usize,
     pub oom_kills_last_day: usize,
     /// The longest time in the last 30 days for which a peer was out of the primary component and then returned.
     pub longest_peer_absence_secs: Option<u64>,
     /// The latest published journal events, newest first.
     pub recent_events: Vec<ParsedJournalLine>,
-}
-
-/// The size and duration of a received SST, from its first bytes until the server had opened the data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SstMeasurement {
-    /// The time at which the SST finished.
-    pub at: Timestamp,
-    /// Size of the data directory after the SST.
-    pub bytes: u64,
-    pub seconds: u64,
 }
 
 /// One line of a member's event journal.

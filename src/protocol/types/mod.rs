@@ -4,11 +4,12 @@
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process_and_crashes`],
-//!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`gcache_and_write_rate`], [`journal_stats`] and
+//!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`capacity`], [`journal_stats`] and
 //!   [`arbitrator`].
 
 pub mod arbitrator;
 pub mod auto_recovery_property;
+pub mod capacity;
 pub mod cluster_topology;
 pub mod consistency;
 pub mod control;
@@ -16,7 +17,6 @@ pub mod datadir;
 pub mod disk_usage;
 pub mod epoch;
 pub mod fence;
-pub mod gcache_and_write_rate;
 pub mod joint_bootstrap_plan;
 pub mod journal_stats;
 pub mod maintenance;

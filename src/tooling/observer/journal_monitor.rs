@@ -1,17 +1,15 @@
 //! Computes the local member's [`JournalStats`], and journals the events that only the agent can detect (OOM kills,
 //! completed SSTs). File access runs on a background thread because the disk may hang.
 
-use std::path::Path;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use host::clock;
 use host::config::MemberConfig;
-use host::datadir_and_galera_files::DataDir;
 use host::journal::Journal;
 use operations::journal_stats::compute_journal_stats;
 use operations::sst_and_oom_events::{SstAndOomDetector, SstOrOomEvent};
-use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURED_EVENT, SstMeasurement};
+use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURED_EVENT};
 use protocol::types::observation::Observation;
 use serde_json::json;
 
@@ -45,10 +43,10 @@ impl JournalMonitor {
                 (stats, Some(now + (elapsed * INTERVAL_TO_DURATION_RATIO).clamp(MIN_READ_INTERVAL, MAX_READ_INTERVAL)));
         }
         if self.reader_thread.is_none() && (self.next_read_at <= Some(now) || !self.pending_events.is_empty()) {
-            let (journal, data_dir) = (Journal::in_dir(&config.paths.state_dir), config.mariadb.data_dir.clone());
+            let journal = Journal::in_dir(&config.paths.state_dir);
             let pending_events = std::mem::take(&mut self.pending_events);
             let read_journal = move || {
-                pending_events.into_iter().for_each(|event| record_detected_event(&journal, &data_dir, event));
+                pending_events.into_iter().for_each(|event| record_detected_event(&journal, event));
                 let started_at = Instant::now();
                 (compute_journal_stats(&journal.read_recent_events(), clock::now()), started_at.elapsed())
             };
@@ -58,13 +56,9 @@ impl JournalMonitor {
     }
 }
 
-fn record_detected_event(journal: &Journal, data_dir: &Path, event: SstOrOomEvent) {
+fn record_detected_event(journal: &Journal, event: SstOrOomEvent) {
     match event {
         SstOrOomEvent::OomKilled => journal.record_event(OOM_KILLED_EVENT, json!({})),
-        SstOrOomEvent::SstCompleted(seconds) => {
-            if let Ok(bytes) = DataDir::new(data_dir).estimate_sst_size_bytes() {
-                journal.record_event(SST_MEASURED_EVENT, json!(SstMeasurement { at: clock::now(), bytes, seconds }));
-            }
-        }
+        SstOrOomEvent::SstCompleted(seconds) => journal.record_event(SST_MEASURED_EVENT, json!({"seconds": seconds})),
     }
 }

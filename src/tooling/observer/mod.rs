@@ -7,8 +7,8 @@ mod journal_monitor;
 mod oom_and_swap;
 mod port_probe;
 pub mod schema_monitor;
+mod status_monitor;
 mod supervisor_poller;
-mod write_rate_and_size_monitor;
 mod write_stalls;
 
 use std::sync::{Arc, Mutex};
@@ -37,8 +37,8 @@ use self::disk_usage_monitor::DiskUsageMonitor;
 use self::journal_monitor::JournalMonitor;
 use self::port_probe::PeerPortProber;
 use self::schema_monitor::SchemaChecksumMonitor;
+use self::status_monitor::StatusMonitor;
 use self::supervisor_poller::SupervisorPoller;
-use self::write_rate_and_size_monitor::WriteRateAndSizeMonitor;
 use self::write_stalls::{
     STALL_THRESHOLD, WriteStallContext, WriteStallDetector, count_client_sessions, query_metadata_locks,
 };
@@ -87,7 +87,7 @@ pub struct MemberObserver {
     log_scan: Mutex<(u64, ErrorLogScan)>,
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
     write_stalls: Mutex<WriteStallCache>,
-    write_rate_and_size_monitor: Mutex<WriteRateAndSizeMonitor>,
+    status_monitor: Mutex<StatusMonitor>,
     disk_usage_monitor: Mutex<DiskUsageMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
     schema_monitor: Arc<SchemaChecksumMonitor>,
@@ -112,7 +112,7 @@ impl MemberObserver {
             log_scan: Mutex::default(),
             ports: Mutex::default(),
             write_stalls: Mutex::default(),
-            write_rate_and_size_monitor: Mutex::default(),
+            status_monitor: Mutex::default(),
             disk_usage_monitor: Mutex::default(),
             journal_monitor: Mutex::default(),
             schema_monitor: Arc::default(),
@@ -147,7 +147,7 @@ impl MemberObserver {
                 Some(stall) if stall.stalled_secs >= STALL_THRESHOLD.as_secs() => observation.write_stall = Some(stall),
                 early => observation.lock_wait = early.filter(|stall| stall.running_statement.is_none()),
             }
-            if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.write_rate_and_size_monitor.lock()) {
+            if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.status_monitor.lock()) {
                 observation.capacity = monitor.poll(&self.sql, server, started_at.elapsed());
             }
             let synced_at = observation.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
@@ -299,7 +299,7 @@ impl MemberObserver {
 
     /// Returns the last `SHOW GLOBAL STATUS` sample. Observations omit it because other members do not need it.
     pub fn last_global_status_sample(&self) -> Arc<GlobalStatus> {
-        self.write_rate_and_size_monitor.lock().map(|monitor| monitor.last_global_status()).unwrap_or_default()
+        self.status_monitor.lock().map(|monitor| monitor.last_global_status()).unwrap_or_default()
     }
 
     pub fn config(&self) -> &MemberConfig {

@@ -1,7 +1,7 @@
 //! Tests of the risk warnings, with a case on each side of every threshold.
 
+use protocol::types::capacity::WriteRate;
 use protocol::types::cluster_topology::Arbitrator;
-use protocol::types::gcache_and_write_rate::WriteRate;
 use protocol::types::schema_fingerprint::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
 
 use super::*;

@@ -22,11 +22,11 @@ use serde::{Deserialize, Serialize};
 pub use self::peer_status::{InstanceMismatch, PeerStatus, PollResult, SignOfLife, verify_identity};
 use super::arbitrator::ArbitratorPollResult;
 use super::auto_recovery_property::AutoRecovery;
+use super::capacity::Capacity;
 use super::consistency::ConsistencyStatus;
 use super::datadir::DatadirState;
 use super::disk_usage::DiskUsage;
 use super::fence::{Fence, OperationOutcome};
-use super::gcache_and_write_rate::ForecastMeasurements;
 use super::journal_stats::JournalStats;
 use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
@@ -76,7 +76,7 @@ pub struct Observation {
     pub wsrep: Option<WsrepStatus>,
     pub disk: DatadirState,
     pub host: HostStatus,
-    pub capacity: ForecastMeasurements,
+    pub capacity: Capacity,
     pub journal_stats: JournalStats,
     /// Results of TCP connects from this VM to each peer's agent port and Galera port.
     pub peer_ports: Vec<PeerPortProbes>,

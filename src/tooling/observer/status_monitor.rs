@@ -1,16 +1,14 @@
-//! Periodically measures the local member's [`ForecastMeasurements`]: write rate, gcache size and data size.
+//! Periodically samples the local server's global status, and derives the member's [`Capacity`] from it.
 
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use host::config::MariaDbConfig;
-use host::datadir_and_galera_files::DataDir;
 use host::sql::{SqlProberWithFallbackConnection, query_name_value_pairs};
 use mysql::Conn;
 use operations::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
 use operations::write_rate::WriteRateMeter;
-use protocol::types::gcache_and_write_rate::ForecastMeasurements;
+use protocol::types::capacity::Capacity;
 
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 /// Time spent on an observation after which its status query is skipped, because health checks and decisions wait for
@@ -18,22 +16,18 @@ const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 const SLOW_OBSERVATION_THRESHOLD: Duration = Duration::from_secs(1);
 /// Age at which the last status sample from the server is discarded.
 const STALE_AFTER: Duration = Duration::from_secs(60);
-const DATADIR_SCAN_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Samples the server's status and the data directory's size, and caches the results.
+/// Samples the server's status and caches the result.
 #[derive(Debug, Default)]
-pub struct WriteRateAndSizeMonitor {
-    capacity: ForecastMeasurements,
+pub struct StatusMonitor {
+    capacity: Capacity,
     global_status: Arc<GlobalStatus>,
     write_rate_meter: WriteRateMeter,
     last_queried_at: Option<Instant>,
     last_response_at: Option<Instant>,
-    last_scanned_at: Option<Instant>,
-    /// Background thread that measures the data directory's size, because it may have many files and the disk may hang.
-    scan_thread: Option<JoinHandle<Option<u64>>>,
 }
 
-impl WriteRateAndSizeMonitor {
+impl StatusMonitor {
     /// Refreshes the measurements that are due and returns the latest values. Call only after the server has responded
     /// to the current observation, which has taken `observation_elapsed` so far.
     pub fn poll(
@@ -41,7 +35,7 @@ impl WriteRateAndSizeMonitor {
         prober: &SqlProberWithFallbackConnection,
         server: &MariaDbConfig,
         observation_elapsed: Duration,
-    ) -> ForecastMeasurements {
+    ) -> Capacity {
         if self.last_response_at.take_if(|at| at.elapsed() >= STALE_AFTER).is_some() {
             (self.capacity.flushes_log_at_commit, self.capacity.write_rate, self.global_status) =
                 (None, None, Arc::default());
@@ -57,16 +51,6 @@ impl WriteRateAndSizeMonitor {
                 .and_then(|count| self.write_rate_meter.record_sample(Instant::now(), count));
             self.global_status = Arc::new(status);
             self.last_response_at = Some(Instant::now());
-        }
-        if let Some(scan) = self.scan_thread.take_if(|scan| scan.is_finished()) {
-            self.capacity.datadir_bytes = scan.join().ok().flatten().or(self.capacity.datadir_bytes);
-        }
-        if self.scan_thread.is_none() && restart_timer_if_due(&mut self.last_scanned_at, DATADIR_SCAN_INTERVAL) {
-            let datadir = DataDir::new(&server.data_dir);
-            self.scan_thread = std::thread::Builder::new()
-                .name("size".into())
-                .spawn(move || datadir.estimate_sst_size_bytes().ok())
-                .ok();
         }
         self.capacity.clone()
     }

@@ -1,5 +1,5 @@
-//! Measurements for forecasting the cost of a member's next failure, such as whether IST will be possible. The agent
-//! collects them for diagnostics only; no join, leave or bootstrap decision uses them.
+//! Measurements behind the warnings about unflushed commits and a small gcache. No join, leave or bootstrap decision
+//! uses them.
 
 use std::time::Duration;
 
@@ -9,17 +9,14 @@ use serde::{Deserialize, Serialize};
 /// which the write rate is measured.
 pub const TARGET_IST_WINDOW: Duration = Duration::from_secs(30 * 60);
 
-/// A member's durability setting, gcache size, write rate and data size. Each field is `None` until it has been
-/// measured.
+/// A member's durability setting, gcache size and write rate. Each field is `None` until it has been measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForecastMeasurements {
+pub struct Capacity {
     /// Whether commits are flushed before they are acknowledged, according to the current
     /// `innodb_flush_log_at_trx_commit`.
     pub flushes_log_at_commit: Option<bool>,
     pub gcache_bytes: Option<u64>,
     pub write_rate: Option<WriteRate>,
-    /// Size of the data directory, which is the amount that an SST must transfer.
-    pub datadir_bytes: Option<u64>,
 }
 
 /// The bytes of write sets, local and received, that a member counted during a time window.

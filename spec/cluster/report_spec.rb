@@ -46,11 +46,11 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     wait('the command to run') { lab.exec(1, 'pgrep', '-f', planted[:command]).ok? }
     result = lab.run_errand('report', instance: 'mysql/0').fetch('mysql/0')
     expect(result).to be_ok, result.to_s
-    expect(result.out.lines.size).to be < 25
-    expect(result.out).to start_with('The logs show no outage.').and include('Healthy: ', "bosh logs mysql/0 --only 'mariadb/reports/")
+    expect(result.out.lines.size).to be < 45
+    expect(result.out).to start_with('Last events').and include('Healthy: ', "bosh logs mysql/0 --only 'mariadb/reports/")
     expect(bundle_of(result.out)).to start_with('/var/vcap/sys/log/mariadb/reports/')
     files = unpacked(0, bundle_of(result.out))
-    expect(files['report.txt']).to include('The logs show no outage.', 'Connectivity', 'mysql/1 open/open')
+    expect(files['report.txt']).to include('Current state', 'Connectivity', 'mysql/1 open/open')
     %w[observation.json journal.jsonl member-state.json grastate.dat mariadb.err.log galera-start.log galera-agent.log processes.txt sockets.txt disks.txt
        data-directory.txt kernel.txt versions.txt sql/status.txt sql/variables.txt sql/provider-options.txt sql/connections.txt config/mariadb/my.cnf].each do |name|
       3.times { |n| expect(files["mysql-#{n}/#{name}"].to_s.strip).not_to be_empty, "mysql-#{n}/#{name}: #{files['missing.txt']}" }
@@ -62,7 +62,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     files.each { |name, text| secrets.each { |s| expect(text).not_to include(s), "#{name} has #{s}" } }
     secrets.each { |s| expect(result.to_s).not_to include(s) }
     expect(files['sql/connections.txt'].to_s).not_to include('SELECT')
-    expect(files['timeline.txt']).to match(/mysql\/2 +> mariadbd started as process/).and include('primary view')
+    expect(files['report.txt']).to match(%r{mysql/2 +start +started mariadbd: join}).and match(%r{mysql/2 +view +wsrep state: Synced})
     expect(files['timeline.html']).to include('<svg', 'mysql/1')
     expect(files.keys.grep(/\.(ibd|frm|MYD)\z|ibdata/)).to eq([])
     lab.exec(1, 'rm', '-f', '/var/vcap/jobs/mariadb/config/extra.pem', '/var/vcap/jobs/mariadb/config/extra.cnf')
@@ -161,7 +161,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
   end
 
   # Covers: S21
-  it 'publishes a change of diagnosis to the hook, journal, metrics and events, and reports a power loss as an outage' do
+  it 'publishes a change of diagnosis to the hook, journal, metrics and events, and reports a power loss' do
     changes = wait('the on-diagnosis hook to receive Healthy') do
       found = lab.exec(0, 'cat', "#{hooks}/diagnoses").out.lines.map(&:strip).reject(&:empty?).map { |l| JSON.parse(l) }
       found if found.last && found.last['code'] == 'Healthy'
@@ -177,20 +177,14 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     window_start = Time.now.utc
     lab.power_off(1, 2)
     wait('mysql/0 to lose quorum') { wsrep(0, 'cluster_status') == 'non-Primary' }
-    on = Time.now
     lab.power_on(1, 2)
     wait_healthy
     # The window contains no start of mysql/0, as on a cluster that has run for months.
     report = JSON.parse(ctl(0, 'report', '--from', window_start.iso8601(3), '--json').out)
-    outage = report.dig('summary', 'outages').last
-    expect(outage).to include('confirmed' => true, 'ended_by' => /PC recovery|bootstrapped/,
-                              'causes' => [%r{\Amysql/1, mysql/2 ended without a shutdown}, %r{\Amysql/0 lost quorum}])
-    expect(Time.iso8601(outage['earliest_start'])).to be_between(window_start - 1, on)
-    expect(Time.iso8601(outage['end'])).to be_between(on, Time.now)
-    lab.exec(0, 'sh', '-c', 'cd "$0" && tar xzf bundle.tar.gz --strip-components=1', report['directory'])
-    members = JSON.parse(ctl(0, 'timeline', report['directory'], '--json').out)['members']
-    states = members.map { |member| member['states'].find { |s| Time.iso8601(s['to']) > on }['state'] }
-    expect(states).to eq(%w[non_primary unknown unknown])
+    events = report.dig('summary', 'events').group_by { |event| event['kind'] }.transform_values { |all| all.map { |event| event['member'] }.uniq.sort }
+    expect(events).to include('crash' => %w[mysql/1 mysql/2], 'no quorum' => include('mysql/0'))
+    lanes = File.read(lab.vm(0).path("#{report['directory']}/timeline.html")).split('<text class="name"').drop(1)
+    expect(lanes.map { |lane| lane.scan(/<g class="band (\w+)"/).flatten.values_at(0, -1) }).to eq([%w[primary primary], %w[unknown primary], %w[unknown primary]])
   end
 
   it "runs the post-bootstrap hook after a bootstrap through Cloud Foundry's API" do

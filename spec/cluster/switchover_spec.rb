@@ -138,7 +138,6 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(json.call('seqno')).to include('seqno' => be_positive)
     expect(json.call('upgrade-check').keys).to include('ready', 'blockers')
     expect(json.call('maintenance', 'status')['members'].map { |member| member['in_maintenance'] }).to eq([false] * 3)
-    expect(json.call('timeline', '/var/vcap/sys/log/mariadb')['events']).to include(include('at', 'member', 'kind', 'text'))
     expect(lab.exec(0, 'test', '-f', json.call('report', '--last', '1m')['bundle'])).to be_ok
   end
 

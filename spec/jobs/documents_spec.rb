@@ -98,8 +98,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'exit quietly when the output pipe is closed', :executables do
-    error_log = File.join(RELEASE_DIR, 'src/diagnostics/diagnosis/fixtures/seed_000_error_log.txt')
-    { "#{galera_ctl} timeline #{error_log}" => 0, "#{galera_ctl} --help" => 0, "#{galera_ctl} maintenance --help" => 0 }.each do |command, code|
+    { "#{galera_ctl} --help" => 0, "#{galera_ctl} maintenance --help" => 0 }.each do |command, code|
       out, status = Open3.capture2e('bash', '-c', "(sleep 0.3; #{command}; echo $? >&2) | true")
       expect([out.strip, status.exitstatus]).to eq([code.to_s, 0]), command
     end

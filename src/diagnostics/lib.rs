@@ -1,8 +1,8 @@
-//! Explains the state of a cluster to an operator. All functions are pure: callers supply the observations and logs.
+//! Explains the state of a cluster to an operator. All functions are pure: callers supply the observations.
 //!
 //! - [`diagnosis`]: classifies the cluster and each member, with evidence, warnings and advice.
 //! - [`status_page`]: renders a diagnosis for a terminal, a browser or as JSON.
-//! - [`timeline`]: merges the members' error logs and journals into an incident timeline.
+//! - [`journal_event`]: describes the events in the members' journals.
 //! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
 //! - [`unfinished_operations`]: lists the operations that maintenance mode interrupts.
 //! - [`backup_summary`]: summarizes the available backups for status output.
@@ -12,7 +12,7 @@
 pub mod backup_summary;
 pub mod consistency_summary;
 pub mod diagnosis;
+pub mod journal_event;
 pub mod maintenance_exit;
 pub mod status_page;
-pub mod timeline;
 pub mod unfinished_operations;

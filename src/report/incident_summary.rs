@@ -10,15 +10,13 @@ use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::{PeerStatus, PortProbe};
 
-/// The part of `report.txt` that precedes the timeline.
+/// The part of `report.txt` that precedes the events.
 pub struct IncidentSummary<'a> {
     pub cluster: &'a str,
     pub requested_at: Timestamp,
     pub requested_by: &'a str,
     /// Start and end of the time range that the report covers.
     pub window: (Timestamp, Timestamp),
-    /// The rendered outage summary, which opens the report.
-    pub outages: &'a str,
     pub peers: &'a [PeerStatus],
     pub diagnosis: &'a Diagnosis,
     /// The rendered table of which members can reach each other, from [`render_connectivity_matrix`].
@@ -34,7 +32,6 @@ impl fmt::Display for IncidentSummary<'_> {
             requested_at,
             requested_by,
             window: (from, to),
-            outages,
             peers,
             diagnosis,
             connectivity_matrix,
@@ -42,7 +39,7 @@ impl fmt::Display for IncidentSummary<'_> {
         } = self;
         writeln!(f, "Incident report of cluster {cluster}, {requested_at} UTC")?;
         writeln!(f, "{}\n", wrap_indented("", &format!("requested by {requested_by}; window {from} to {to} UTC")))?;
-        writeln!(f, "{outages}\nCurrent state")?;
+        writeln!(f, "Current state")?;
         writeln!(f, "{}\n\n{diagnosis}\n", member_table::render_member_table(peers))?;
         let backups: String = backup_summary::render_backup_section(peers, diagnosis.code)
             .iter()

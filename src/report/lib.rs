@@ -9,6 +9,7 @@
 //! - [`member`]: collects and masks one member's part, on that member's VM.
 //! - `fetch_from_agents` and `chunk_writer`: fetch the parts from the agents, and write them to files.
 //! - [`incident_summary`]: renders the summary, `report.txt`.
+//! - [`timeline`]: merges the members' journals into a list of events and a chart.
 //! - [`incident_dir`]: creates, packs and prunes report directories.
 //! - [`pre_bootstrap_recorder`]: saves a report for the bootstrap coordinator.
 
@@ -18,6 +19,7 @@ pub mod incident_dir;
 pub mod incident_summary;
 pub mod member;
 pub mod pre_bootstrap_recorder;
+pub mod timeline;
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -27,10 +29,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
-use diagnostics::diagnosis::{Diagnosis, diagnose};
-use diagnostics::timeline::{
-    BRIEF_OUTAGE_COUNT, LiveServerState, LiveServerStatus, LogSource, LogSourceKind, Timeline, TimelineContext,
-};
+use diagnostics::diagnosis::diagnose;
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
@@ -43,11 +42,10 @@ use tooling::observer::MemberObserver;
 use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::incident_summary::{IncidentSummary, render_connectivity_matrix};
 use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};
+use self::timeline::{MemberJournal, Timeline};
 
 /// Largest clock skew of a member that the report does not mention.
 const MAX_CLOCK_SKEW_MS: u64 = 2000;
-/// Maximum time after the end of the report's time range at which a live observation still describes that end.
-const MAX_OBSERVATION_DELAY_MS: u64 = 5000;
 /// Report files that stay unpacked next to the bundle, so that they can be read directly.
 pub const UNPACKED_FILES: [&str; 2] = ["report.txt", "timeline.html"];
 
@@ -157,57 +155,34 @@ impl IncidentReporter<'_> {
         write("matrix.txt", &matrix)?;
         let missing = collected.render_caveats();
         write("missing.txt", &missing)?;
-        let timeline = self.build_timeline(collected, diagnosis.clone());
-        write("timeline.txt", &timeline.render_text())?;
-        write("timeline.html", &timeline.render_html())?;
+        let notes: Vec<String> = collected.caveats().iter().map(|note| self.masker.mask_line(note)).collect();
+        let journals: Vec<MemberJournal> = collected.peers.iter().map(|peer| read_journals(dir, peer)).collect();
+        let timeline =
+            Timeline::from_journals(&journals, self.scope.from, self.scope.to.min(Timestamp::from(SystemTime::now())));
+        let state = self.masker.mask_line(&format!("{}: {}", diagnosis.code, diagnosis.finding));
+        write("timeline.html", &timeline.render_html(&self.cluster.name, &state, &notes))?;
         let summary = IncidentSummary {
             cluster: &self.cluster.name,
             requested_at: collected.collected_at,
             requested_by: &self.requested_by,
             window: (self.scope.from, self.scope.to),
-            outages: &timeline.render_summary_text(usize::MAX),
             peers: &collected.peers,
             diagnosis: &diagnosis,
             connectivity_matrix: &matrix,
             gaps: &missing,
         };
-        write("report.txt", &self.masker.mask_text(&format!("{summary}Events\n{}", timeline.render_events_text())))?;
-        let mut text = timeline.render_summary_text(BRIEF_OUTAGE_COUNT) + "\n";
-        text += &wrap_indented("", &format!("Current state: {}: {}.", diagnosis.code, diagnosis.finding));
-        if !timeline.notes.is_empty() {
-            text += &format!("\nNotes on missing data or clock skew: {} (see report.txt).", timeline.notes.len());
+        write("report.txt", &self.masker.mask_text(&format!("{summary}Events\n{}", timeline.render_events())))?;
+        let mut text = format!("Last events\n{}\n", timeline.render_last_events());
+        text += &wrap_indented("", &format!("Current state: {state}."));
+        if !notes.is_empty() {
+            text += &format!("\nNotes on missing data or clock skew: {} (see report.txt).", notes.len());
         }
-        Ok(BriefAnalysis { text: self.masker.mask_text(&text), json: self.masker.mask_json(timeline.summary_json()) })
-    }
-
-    fn build_timeline(&self, collected: &CollectedReportData, diagnosis: Diagnosis) -> Timeline {
-        let mut sources = Vec::new();
-        for member in &self.cluster.members {
-            let (slug, member) = (member_dir_name(&member.name), &member.name);
-            for (name, kind) in [
-                ("mariadb.err.log", LogSourceKind::ErrorLog),
-                ("journal.jsonl", LogSourceKind::Journal),
-                ("diagnosis.jsonl", LogSourceKind::Journal),
-            ] {
-                if let Ok(bytes) = fs::read(collected.dir.join(&slug).join(name)) {
-                    let text = String::from_utf8_lossy(&bytes).into_owned();
-                    sources.push(LogSource { member: member.clone(), file: format!("{slug}/{name}"), kind, text });
-                }
-            }
-        }
-        let is_within_range = |live: &LiveServerStatus| live.at.millis_since(self.scope.to) <= MAX_OBSERVATION_DELAY_MS;
-        Timeline::from_sources(
-            &sources,
-            TimelineContext {
-                cluster: Some(self.cluster.clone()),
-                gcomm_uuids: gcomm_uuids(&collected.peers),
-                from: Some(self.scope.from),
-                to: Some(self.scope.to),
-                notes: collected.caveats(),
-                diagnosis: Some(diagnosis),
-                live: collected.peers.iter().filter_map(live_server_status).filter(is_within_range).collect(),
-            },
-        )
+        let json = json!({
+            "diagnosis": { "code": diagnosis.code, "message": diagnosis.finding.to_string() },
+            "notes": notes,
+            "events": timeline.events_json(),
+        });
+        Ok(BriefAnalysis { text: self.masker.mask_text(&text), json: self.masker.mask_json(json) })
     }
 }
 
@@ -238,32 +213,17 @@ impl CollectedReportData {
     }
 }
 
-fn live_server_status(peer: &PeerStatus) -> Option<LiveServerStatus> {
-    let observation = peer.observation()?;
-    let state = match &observation.wsrep {
-        Some(wsrep) if wsrep.is_primary() && wsrep.local_state.has_complete_state() => {
-            LiveServerState::Serving { component_size: wsrep.cluster_size }
-        }
-        _ if observation.process.as_ref().is_some_and(|process| !process.is_offline_run) => LiveServerState::NotServing,
-        _ => LiveServerState::NotRunning,
-    };
-    Some(LiveServerStatus { member: peer.member.name.clone(), at: Timestamp::parse(&observation.observed_at)?, state })
-}
-
-/// Returns `(member name, gcomm UUID)` pairs from the members' saved views and live wsrep status.
-fn gcomm_uuids(peers: &[PeerStatus]) -> Vec<(String, String)> {
-    let mut uuids = Vec::new();
-    for observation in peers.iter().filter_map(PeerStatus::observation) {
-        let saved = observation
-            .disk
-            .saved_view
-            .content()
-            .or(observation.member_state.last_view.view.as_ref())
-            .map(|v| v.my_uuid);
-        let live = observation.wsrep.as_ref().and_then(|w| w.gcomm_uuid);
-        uuids.extend(saved.into_iter().chain(live).map(|id| (observation.member.name.clone(), id.to_string())));
-    }
-    uuids
+/// Reads a member's journals from the report in `dir`. A missing journal is already listed among the caveats.
+fn read_journals(dir: &Path, peer: &PeerStatus) -> MemberJournal {
+    let member_dir = dir.join(member_dir_name(&peer.member.name));
+    let read = |name| String::from_utf8_lossy(&fs::read(member_dir.join(name)).unwrap_or_default()).into_owned();
+    let running_since = peer.observation().and_then(|observation| {
+        observation.process.as_ref().filter(|process| !process.is_offline_run)?;
+        let uptime = Duration::from_secs(observation.process_uptime_secs?);
+        Some(Timestamp::parse(&observation.observed_at)?.saturating_sub(uptime))
+    });
+    let text = ["journal.jsonl", "diagnosis.jsonl"].map(read).join("\n");
+    MemberJournal { member: peer.member.name.clone(), text, running_since }
 }
 
 #[cfg(test)]

@@ -12,10 +12,10 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, X_CONTENT_TYPE_
 use axum::response::{Html, IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use diagnostics::journal_event::JournalEvent;
 use diagnostics::status_page::StatusPage;
 use diagnostics::status_page::overview::ClusterOverview;
-use diagnostics::timeline::journal_text::describe_journal_event;
-use galera::timestamp::{Timestamp, format_duration_ms};
+use galera::timestamp::format_duration_ms;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::types::observation::PeerStatus;
 use sha2::{Digest, Sha256};
@@ -125,15 +125,15 @@ fn list_newest_events(peers: &[PeerStatus]) -> Vec<DashboardEvent<'_>> {
     let mut events = Vec::new();
     for peer in peers {
         let entries = peer.observation().into_iter().flat_map(|observation| &observation.journal_stats.recent_events);
-        events.extend(entries.filter_map(|entry| Some((Timestamp::parse(&entry.at)?, &peer.member.name, entry))));
+        events.extend(entries.cloned().filter_map(JournalEvent::from_entry).map(|event| (&peer.member.name, event)));
     }
-    events.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
+    events.sort_by_key(|(_, event)| std::cmp::Reverse(event.at));
     let newest = events.into_iter().take(MAX_EVENTS);
     newest
-        .map(|(at, member, entry)| DashboardEvent {
-            time: format_date_and_time(&at.to_rfc3339()),
+        .map(|(member, event)| DashboardEvent {
+            time: format_date_and_time(&event.at.to_rfc3339()),
             member,
-            description: describe_journal_event(&entry.event, &entry.details),
+            description: event.describe(),
         })
         .collect()
 }

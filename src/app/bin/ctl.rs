@@ -27,7 +27,6 @@ use crate::ctl::rolling::schema_change::SchemaSubcommand;
 use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
 use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};
-use crate::ctl::timeline::TimelineArgs;
 use crate::ctl::{JsonArgs, galera_ctl_yml, local_status, upgrade_check, vm_checks};
 
 const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
@@ -175,9 +174,6 @@ enum CtlSubcommand {
         ("Report on an earlier incident", "galera-ctl report --from 2026-11-21T08:00 --to 2026-11-21T09:00"),
     ]))]
     Report(ReportArgs),
-    /// Build a timeline from log files (no cluster is needed)
-    #[command(after_help = examples(&[("Draw the timeline of downloaded logs", "galera-ctl timeline logs/ --html timeline.html")]))]
-    Timeline(TimelineArgs),
     /// Print this member's last seqno, or -1 if it is unknown
     #[command(after_help = examples(&[("Print the seqno", "galera-ctl seqno")]))]
     Seqno(JsonArgs),
@@ -200,7 +196,6 @@ pub fn main() -> ExitCode {
 
 fn run(arguments: Args) -> Result<ProgramExit> {
     match (&arguments.command, &arguments.config) {
-        (CtlSubcommand::Timeline(args), _) => return args.run(),
         (CtlSubcommand::Backup(_), Some(_)) => {
             return Err(ConfigError::new("--config does not apply to `galera-ctl backup`").into());
         }
@@ -251,9 +246,6 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::CheckData(args) => args.run(&config),
         CtlSubcommand::Report(args) => args.run(&config),
         CtlSubcommand::Events(args) => args.run(&config),
-        CtlSubcommand::Backup(_)
-        | CtlSubcommand::Timeline(_)
-        | CtlSubcommand::Status(_)
-        | CtlSubcommand::Diagnose(_) => Ok(ProgramExit::Done),
+        CtlSubcommand::Backup(_) | CtlSubcommand::Status(_) | CtlSubcommand::Diagnose(_) => Ok(ProgramExit::Done),
     }
 }

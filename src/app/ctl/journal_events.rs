@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use diagnostics::timeline::journal::parse_journal_line;
+use diagnostics::journal_event::JournalEvent;
 use galera::timestamp::Timestamp;
 use host::config::MemberConfig;
 use protocol::exit_codes::ProgramExit;
@@ -67,15 +67,14 @@ impl EventsArgs {
             let lines =
                 journal.read_new_lines().with_context(|| format!("could not read {}", journal.path.display()))?;
             for line in lines {
-                let Some(event) = parse_journal_line(&line).filter(|e| self.since.is_none_or(|since| e.at >= since))
+                let Some(event) = JournalEvent::parse(&line).filter(|e| self.since.is_none_or(|since| e.at >= since))
                 else {
                     continue;
                 };
                 let rendered = if self.json {
                     line
                 } else {
-                    let text: String = event.text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-                    wrap_after_prefix(&format!("{}  {:9}  ", event.at, event.kind.label()), &text)
+                    wrap_after_prefix(&format!("{}  {:9}  ", event.at, event.kind().label()), &event.describe())
                 };
                 events.push((event.at, rendered));
             }

@@ -2,7 +2,7 @@
 //!
 //! - Inspect the cluster: [`status`] (also `diagnose`), [`check_data`], [`upgrade_check`].
 //! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`journal_events`].
-//! - Investigate an incident: [`report`], [`timeline`].
+//! - Investigate an incident: [`report`].
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
 //!   `member`), [`rolling`] (`restart`, `repair`, `schema`).
 //! - Run another program: [`backup`], [`sql`].
@@ -23,7 +23,6 @@ pub mod rolling;
 pub mod sql;
 pub mod status;
 pub mod switchover_and_rotation;
-pub mod timeline;
 pub mod upgrade_check;
 pub mod vm_checks;
 
@@ -89,12 +88,6 @@ impl TimeWindowArgs {
     fn with_default_duration(self, default: Duration) -> TimeWindowArgs {
         let last = self.last.or_else(|| self.from.is_none().then_some(default));
         TimeWindowArgs { last, ..self }
-    }
-
-    /// Returns the start and end that the options specify, without defaults. `None` means unbounded.
-    fn explicit_bounds(&self) -> (Option<Timestamp>, Option<Timestamp>) {
-        let to = self.to.or_else(|| self.last.map(|_| Timestamp::from(SystemTime::now())));
-        (self.from.or_else(|| Some(to?.saturating_sub(self.last?))), self.to)
     }
 }
 

@@ -87,11 +87,6 @@ impl fmt::Display for Diagnosis {
 }
 
 impl Diagnosis {
-    /// Renders the headline, unhealthy members and warnings, omitting the operator advice.
-    pub fn render_without_advice(&self) -> String {
-        [vec![self.render_headline()], self.member_and_warning_lines()].concat().join("\n")
-    }
-
     fn render_headline(&self) -> String {
         let confidence = match self.confidence {
             DiagnosisConfidence::Certain => String::new(),

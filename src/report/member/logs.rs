@@ -101,6 +101,28 @@ pub(super) fn collect_last_event_before(
     Ok(())
 }
 
+/// Emits the supervisor's first journal line about `mariadbd` after `to`. It shows whether the server was still running at
+/// the end of a time range in the past.
+pub(super) fn collect_next_server_event(
+    emitter: &mut MaskingChunkEmitter,
+    name: &str,
+    path: &Path,
+    to: Timestamp,
+) -> Result<(), CollectionStopped> {
+    let is_next = |line: &String| {
+        line_timestamp(line).is_some_and(|at| at > to)
+            && ["mariadbd.", "view.", "position."].iter().any(|event| line.contains(&format!("\"event\":\"{event}")))
+    };
+    for (file, _) in list_rotated_files(path).into_iter().rev().filter(|(_, compressed)| !compressed) {
+        let Ok(file) = File::open(file) else { continue };
+        let mut reader = RedactingLineReader { reader: BufReader::new(file), in_statement: false };
+        if let Some(line) = std::iter::from_fn(|| reader.read_raw_line()).find(is_next) {
+            return emitter.emit_lines(name, std::iter::once(line));
+        }
+    }
+    Ok(())
+}
+
 /// Returns the log and its rotated files, newest first, each with a flag that is true if the file is gzipped.
 fn list_rotated_files(path: &Path) -> Vec<(PathBuf, bool)> {
     const MAX_ROTATIONS: u32 = 14;

@@ -107,6 +107,7 @@ impl MemberReportCollector<'_> {
         for (name, events) in [("journal.jsonl", &server_events[..]), ("diagnosis.jsonl", &["diagnosis.changed"][..])] {
             logs::collect_last_event_before(emitter, name, &state.join(name), self.scope.from, events)?;
             logs::collect_log(emitter, name, &state.join(name), &self.scope, self.scope.max_bytes / 4)?;
+            logs::collect_next_server_event(emitter, name, &state.join(name), self.scope.to)?;
         }
         logs::collect_log(
             emitter,

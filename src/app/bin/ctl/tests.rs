@@ -53,7 +53,7 @@ fn every_help_text_has_examples_that_parse() {
 
 #[test]
 fn reporting_commands_accept_json() {
-    let commands = "status,diagnose,upgrade-check,events,report,timeline logs,seqno,state,\
+    let commands = "status,diagnose,upgrade-check,events,report,seqno,state,\
         maintenance status,backup list,backup transactions";
     for command in commands.split(',') {
         assert!(parse(&format!("galera-ctl {command} --json")).is_ok(), "{command}");

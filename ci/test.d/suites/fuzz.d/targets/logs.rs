@@ -2,18 +2,17 @@
 
 #![no_main]
 
-use diagnostics::timeline::journal::parse_journal_line;
-use diagnostics::timeline::log_events::parse_error_log;
-use diagnostics::timeline::log_node_ids::parse_uuid_prefix;
-use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
+use diagnostics::diagnosis::diagnose;
 use fuzz::{SECRET, lossy_text, mutate, split_input};
 use galera::garbd_log::GarbdComponent;
 use galera::log_markers::*;
 use galera::timestamp::Timestamp;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
+use protocol::fixtures::cluster_of_size;
 use report::member::SecretMasker;
+use report::timeline::{MemberJournal, Timeline};
 
-const KINDS: &[&str] = &["log", "multiple", "journal", "known_secret", "named_secret"];
+const KINDS: &[&str] = &["log", "journal", "known_secret", "named_secret"];
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
     mutate::mutate(data, size, max_size, seed, KINDS)
@@ -24,7 +23,6 @@ fuzz_target!(|data: &[u8]| -> Corpus {
     let content = lossy_text(content);
     match kind {
         "log" => check_error_log(&content),
-        "multiple" => check_multiple_sources(&content),
         "journal" => check_journal(&content),
         "known_secret" => check_known_secret(&content),
         "named_secret" => check_named_secret(&content),
@@ -50,42 +48,15 @@ fn check_error_log(content: &str) {
     let _ = (last_started_pid(&markers), last_component_status(&markers), GarbdComponent::last_in_log(content));
     // There is at most one marker per kind, which bounds the size of an agent's response.
     assert!(markers.len() <= 24 && markers.iter().all(|e| e.last_line.chars().count() <= 240));
-    let (events, _) = parse_error_log(content);
-    assert!(events.iter().all(|e| e.raw_line.chars().count() <= 300));
-    let _ = content.lines().filter_map(parse_uuid_prefix).count();
-    check_timeline(&[source("mysql/0", LogSourceKind::ErrorLog, content)]);
 }
 
-fn source(member: &str, kind: LogSourceKind, text: &str) -> LogSource {
-    LogSource { member: member.into(), file: format!("{member}/log"), kind, text: text.into() }
-}
-
-/// The input alternates error logs and journals, separated by lines that contain only `--`.
-fn check_multiple_sources(content: &str) {
-    let kinds = [LogSourceKind::ErrorLog, LogSourceKind::Journal].into_iter().cycle();
-    let texts = content.split("\n--\n").take(6).zip(kinds).enumerate();
-    let sources: Vec<LogSource> =
-        texts.map(|(n, (text, kind))| source(&format!("mysql/{}", n / 2), kind, text)).collect();
-    check_timeline(&sources);
-}
-
+/// Checks that the timeline renders, and that its HTML page escapes journal text.
 fn check_journal(content: &str) {
-    for line in content.lines() {
-        let _ = parse_journal_line(line);
-    }
-    check_timeline(&[source("mysql/0", LogSourceKind::Journal, content)]);
-}
-
-/// Checks that the timeline renders, and that its HTML page escapes log text.
-fn check_timeline(sources: &[LogSource]) {
-    let marked: Vec<LogSource> =
-        sources.iter().map(|s| LogSource { text: s.text.replace('@', "<fuzz>"), ..s.clone() }).collect();
-    for (from, to) in [(None, None), (Some(Timestamp(1_400_000_000_000)), Some(Timestamp(1_500_000_000_000)))] {
-        let timeline = Timeline::from_sources(&marked, TimelineContext { from, to, ..TimelineContext::default() });
-        let _ = (timeline.render_text(), timeline.is_empty());
-        assert!(timeline.events.iter().all(|e| e.lane < timeline.lanes.len()));
-        assert!(!timeline.render_html().contains("<fuzz>"), "log text was not escaped in the HTML page");
-    }
+    let journal = MemberJournal { member: "mysql/0".into(), text: content.replace('@', "<fuzz>"), running_since: None };
+    let timeline = Timeline::from_journals(&[journal], Timestamp(0), Timestamp(2_000_000_000_000));
+    let _ = (timeline.render_events(), timeline.events_json());
+    let html = timeline.render_html("c", &diagnose(&cluster_of_size(1), &[]), &[]);
+    assert!(!html.contains("<fuzz>"), "journal text was not escaped in the HTML page");
 }
 
 /// A configured secret must be masked in any context. Each `@` in the input is replaced by the secret.

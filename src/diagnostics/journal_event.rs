@@ -1,11 +1,107 @@
-//! Human-readable descriptions of journal events, as shown by `galera-ctl events` and in timelines.
+//! Parses, classifies and describes the events in the journals of the supervisor and the agent.
 
-use protocol::types::journal_stats::{OOM_KILLED_EVENT, SST_MEASURED_EVENT};
+use galera::timestamp::Timestamp;
+use protocol::types::journal_stats::{OOM_KILLED_EVENT, ParsedJournalLine, SST_MEASURED_EVENT};
 use protocol::types::maintenance::MaintenanceRecord;
 use serde_json::Value;
 
-/// Describes a journal event in one line. An unknown event is shown as its name followed by its raw details.
-pub fn describe_journal_event(event: &str, details: &Value) -> String {
+/// One journal line with a valid time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JournalEvent {
+    pub at: Timestamp,
+    pub name: String,
+    details: Value,
+}
+
+/// Category of a journal event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EventKind {
+    Start,
+    /// `mariadbd` shut down cleanly.
+    Stop,
+    Crash,
+    View {
+        primary: bool,
+    },
+    StateTransfer,
+    /// An operator or a supervisor made a decision, such as a start, stop, fence or bootstrap.
+    Decision,
+    /// The cluster diagnosis changed.
+    Diagnosis,
+    Problem,
+    Note,
+}
+
+impl EventKind {
+    pub fn label(self) -> &'static str {
+        match self {
+            EventKind::Start => "start",
+            EventKind::Stop => "stop",
+            EventKind::Crash => "crash",
+            EventKind::View { primary: true } => "view",
+            EventKind::View { primary: false } => "no quorum",
+            EventKind::StateTransfer => "transfer",
+            EventKind::Decision => "decision",
+            EventKind::Diagnosis => "diagnosis",
+            EventKind::Problem => "problem",
+            EventKind::Note => "note",
+        }
+    }
+}
+
+impl JournalEvent {
+    /// Returns `None` if the line is malformed.
+    pub fn parse(line: &str) -> Option<JournalEvent> {
+        JournalEvent::from_entry(serde_json::from_str(line).ok()?)
+    }
+
+    /// Returns `None` if the entry's time is malformed.
+    pub fn from_entry(entry: ParsedJournalLine) -> Option<JournalEvent> {
+        Some(JournalEvent { at: Timestamp::parse(&entry.at)?, name: entry.event, details: entry.details })
+    }
+
+    /// Returns the detail at a JSON pointer as text, or an empty string if there is none.
+    pub fn field(&self, pointer: &str) -> String {
+        json_value_to_text(self.details.pointer(pointer))
+    }
+
+    pub fn kind(&self) -> EventKind {
+        match self.name.as_str() {
+            "mariadbd.started" => EventKind::Start,
+            "mariadbd.crashed" | OOM_KILLED_EVENT => EventKind::Crash,
+            "mariadbd.stopped" => EventKind::Stop,
+            "view.changed" => EventKind::View { primary: self.field("/primary") == "true" },
+            SST_MEASURED_EVENT => EventKind::StateTransfer,
+            "start.decided"
+            | "mariadbd.stopping"
+            | "maintenance.on"
+            | "maintenance.off"
+            | "maintenance.override"
+            | "leave"
+            | "fence.granted"
+            | "fence.released"
+            | "bootstrap.started"
+            | "auto_bootstrap.started"
+            | "auto_bootstrap.finished"
+            | "data.abandoned"
+            | "data.restored"
+            | "session.killed" => EventKind::Decision,
+            "mariadbd.left_running" | "maintenance.expired" | "fence.expired" | "bootstrap.manual" => {
+                EventKind::Problem
+            }
+            "diagnosis.changed" => EventKind::Diagnosis,
+            _ => EventKind::Note,
+        }
+    }
+
+    /// Describes the event in one line. Control characters are replaced, because details can quote a client.
+    pub fn describe(&self) -> String {
+        describe_event(&self.name, &self.details).replace(char::is_control, " ")
+    }
+}
+
+/// An unknown event is described by its name followed by its raw details.
+fn describe_event(event: &str, details: &Value) -> String {
     let field = |pointer: &str| json_value_to_text(details.pointer(pointer));
     match event {
         "position.found" => format!("position: {}", describe_position_status(details.get("position_status"))),
@@ -94,7 +190,7 @@ fn describe_maintenance_record(details: &Value) -> String {
 }
 
 /// Formats a JSON value for display: strings without quotes, and a missing or null value as an empty string.
-pub fn json_value_to_text(value: Option<&Value>) -> String {
+fn json_value_to_text(value: Option<&Value>) -> String {
     match value {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) => text.clone(),
@@ -105,4 +201,28 @@ pub fn json_value_to_text(value: Option<&Value>) -> String {
 fn truncated_json(details: &Value) -> String {
     let text = if details.is_null() { String::new() } else { details.to_string() };
     text.chars().take(200).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Covers: S21
+    #[test]
+    fn journal_events_are_rendered_as_text() {
+        for (event, details, expected) in [
+            ("member.departed", r#"{"member":"mysql/2"}"#, "notified that mysql/2 left gracefully"),
+            (
+                "maintenance.on",
+                r#"{"from":"an operator","record":{"revision":3,"type":"on","owner":"ada","reason":"new disks","since":0,"until":60,"scope":"cluster","unfinished":[]}}"#,
+                "maintenance of the whole cluster is on, by ada: new disks (since 1970-01-01T00:00:00Z, until \
+                 1970-01-01T00:01:00Z)",
+            ),
+            ("maintenance.off", r#"{"record":7}"#, r#"{"record":7}"#),
+            ("x.unknown", r#"{"a":1}"#, r#"x.unknown {"a":1}"#),
+        ] {
+            let line = format!(r#"{{"at":"2026-11-21T10:03:00Z","event":"{event}","details":{details}}}"#);
+            assert_eq!(JournalEvent::parse(&line).map(|e| e.describe()).as_deref(), Some(expected), "{event}");
+        }
+    }
 }

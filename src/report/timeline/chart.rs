@@ -1,31 +1,19 @@
-//! Renders a timeline as an SVG chart with a lane for writes and one per member, bands for states and markers for
-//! key events.
+//! Renders a timeline as an SVG chart with one lane per member, bands for states and markers for events.
 
 use std::fmt::Write as _;
 
+use diagnostics::journal_event::EventKind;
 use galera::timestamp::{Timestamp, format_duration_ms};
 
-use super::html::escape_html;
-use super::state_intervals::MariadbdIntervalState;
-use super::write_availability::WriteAvailability;
-use super::{Timeline, TimelineEvent, TimelineEventKind};
+use super::page::escape_html;
+use super::states::{ServerState, StateInterval};
+use super::{Lane, Timeline, TimelineEvent, date_of};
 
-/// Dimensions of a chart, in SVG units.
-pub(super) struct ChartLayout {
-    width: f64,
-    margin_left: f64,
-    margin_right: f64,
-    lane_height: f64,
-    /// True for the phone layout, which draws names above the bands in place of the markers.
-    is_narrow: bool,
-}
-
-pub(super) const WIDE_CHART: ChartLayout =
-    ChartLayout { width: 1160.0, margin_left: 170.0, margin_right: 30.0, lane_height: 54.0, is_narrow: false };
-/// Chart dimensions for a phone screen, on which the chart fits without scrolling.
-pub(super) const NARROW_CHART: ChartLayout =
-    ChartLayout { width: 330.0, margin_left: 0.0, margin_right: 0.0, lane_height: 48.0, is_narrow: true };
-
+// All dimensions are in SVG units.
+const WIDTH: f64 = 1160.0;
+const MARGIN_LEFT: f64 = 170.0;
+const MARGIN_RIGHT: f64 = 30.0;
+const LANE_HEIGHT: f64 = 54.0;
 const MARGIN_TOP: f64 = 34.0;
 /// Distance from the top of a lane to its bands.
 const BAND_OFFSET: f64 = 23.0;
@@ -35,14 +23,10 @@ const MIN_MARKER_SPACING: f64 = 13.0;
 /// Maximum number of markers drawn at one spot. Larger groups are collapsed to one marker per event kind.
 const MAX_STACKED_MARKERS: usize = 5;
 
-/// A colored bar in a lane of the chart, which shows one state over a period.
-struct Band {
-    from: Timestamp,
-    to: Timestamp,
-    class: &'static str,
-    /// Alternative labels for the band, from longest to shortest. The first one that fits is drawn.
-    labels: Vec<String>,
-}
+/// Fill of the "no quorum" band, which keeps it distinguishable in black-and-white print.
+const HATCH_PATTERN: &str = r##"<defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">
+<rect width="6" height="6" fill="#f6c667"/><path d="M0 0V6" stroke="#b86e00" stroke-width="2"/></pattern></defs>
+"##;
 
 /// Maps timestamps to x coordinates. Long idle periods are compressed to leave room for the incident itself.
 struct TimeScale {
@@ -53,10 +37,9 @@ struct TimeScale {
 }
 
 impl TimeScale {
-    fn from_timeline(timeline: &Timeline, layout: &ChartLayout) -> TimeScale {
-        let mut timestamps: Vec<Timestamp> = timeline.events.iter().filter(|e| e.is_key).map(|e| e.at).collect();
-        timestamps.extend(timeline.intervals.iter().flatten().flat_map(|b| [b.from, b.to]));
-        timestamps.extend(timeline.writes.iter().map(|b| b.from));
+    fn from_timeline(timeline: &Timeline) -> TimeScale {
+        let mut timestamps: Vec<Timestamp> = timeline.events.iter().map(|e| e.at).collect();
+        timestamps.extend(timeline.lanes.iter().flat_map(|lane| &lane.intervals).flat_map(|i| [i.from, i.to]));
         timestamps.sort();
         timestamps.dedup();
         let gaps: Vec<u64> = timestamps.windows(2).filter_map(|w| Some(w.last()?.millis_since(*w.first()?))).collect();
@@ -65,8 +48,8 @@ impl TimeScale {
         // Give very short gaps a minimum width, so that bursts of events stay readable.
         let shown = |gap: u64| if gap > 2 * longest { longest } else { gap.max(400) };
         let total: u64 = gaps.iter().map(|g| shown(*g)).sum::<u64>().max(1);
-        let room = layout.width - layout.margin_left - layout.margin_right - 14.0;
-        let (mut anchors, mut compressed_gaps, mut x) = (Vec::new(), Vec::new(), layout.margin_left + 7.0);
+        let room = WIDTH - MARGIN_LEFT - MARGIN_RIGHT - 14.0;
+        let (mut anchors, mut compressed_gaps, mut x) = (Vec::new(), Vec::new(), MARGIN_LEFT + 7.0);
         for (at, timestamp) in timestamps.iter().enumerate() {
             anchors.push((*timestamp, x));
             let Some(gap) = gaps.get(at) else { break };
@@ -94,35 +77,20 @@ impl TimeScale {
 
 impl Timeline {
     /// Renders the SVG chart. Markers are plain links to the rows of the event table, so no script is needed.
-    pub(super) fn render_svg(&self, layout: &ChartLayout) -> String {
-        let scale = TimeScale::from_timeline(self, layout);
-        let lane_top = |row: usize| MARGIN_TOP + layout.lane_height * row as f64;
-        let bottom = lane_top(self.lanes.len() + 1);
+    pub(super) fn render_chart(&self) -> String {
+        let scale = TimeScale::from_timeline(self);
+        let lane_top = |row: usize| MARGIN_TOP + LANE_HEIGHT * row as f64;
+        let bottom = lane_top(self.lanes.len());
         let mut svg = format!(
-            "<svg viewBox=\"0 0 {} {}\" role=\"img\" aria-label=\"Write availability and member states over time\">\n",
-            layout.width,
+            "<svg viewBox=\"0 0 {} {}\" role=\"img\" aria-label=\"Member states over time\">\n",
+            WIDTH,
             bottom + 12.0
         );
-        draw_axis(&mut svg, &scale, layout, bottom);
-        let writes = self.writes.iter().map(|interval| {
-            let (class, label) = match interval.state {
-                WriteAvailability::Accepted => ("primary", "yes"),
-                WriteAvailability::Refused => ("refused", "no"),
-                WriteAvailability::Stalled => ("refused", "stalled"),
-                WriteAvailability::Unknown => ("unknown", "unknown"),
-            };
-            Band { from: interval.from, to: interval.to, class, labels: vec![label.to_owned()] }
-        });
-        draw_lane(&mut svg, &scale, layout, lane_top(0), "Cluster accepts writes", writes);
-        for (number, (name, intervals)) in self.lanes.iter().zip(&self.intervals).enumerate() {
-            let bands = intervals.iter().map(|interval| {
-                let (class, labels) = interval_class_and_labels(interval.state, interval.component_size);
-                Band { from: interval.from, to: interval.to, class, labels }
-            });
-            draw_lane(&mut svg, &scale, layout, lane_top(number + 1), name, bands);
-            if !layout.is_narrow {
-                self.draw_markers(&mut svg, &scale, layout, number, lane_top(number + 1) + 13.0);
-            }
+        svg.push_str(HATCH_PATTERN);
+        draw_axis(&mut svg, &scale, bottom);
+        for (row, lane) in self.lanes.iter().enumerate() {
+            draw_lane(&mut svg, &scale, lane_top(row), lane);
+            self.draw_markers(&mut svg, &scale, &lane.member, lane_top(row) + 13.0);
         }
         for (x, gap) in &scale.compressed_gaps {
             let _ = writeln!(
@@ -140,10 +108,9 @@ impl Timeline {
         svg
     }
 
-    fn draw_markers(&self, svg: &mut String, scale: &TimeScale, layout: &ChartLayout, number: usize, y: f64) {
-        let shown = |e: &TimelineEvent| {
-            e.lane == number && e.is_key && !matches!(e.kind, TimelineEventKind::Note | TimelineEventKind::View { .. })
-        };
+    fn draw_markers(&self, svg: &mut String, scale: &TimeScale, member: &str, y: f64) {
+        let shown =
+            |e: &TimelineEvent| e.member == member && !matches!(e.kind, EventKind::Note | EventKind::View { .. });
         let markers: Vec<(f64, usize, &TimelineEvent)> = self
             .events
             .iter()
@@ -164,7 +131,7 @@ impl Timeline {
                 }
             }
             for (x, at, event) in kinds {
-                let x = x.max(free).min(layout.width - 10.0);
+                let x = x.max(free).min(WIDTH - 10.0);
                 free = x + MIN_MARKER_SPACING;
                 let times = group.iter().filter(|(_, _, e)| e.kind == event.kind).count();
                 let more = if near > MAX_STACKED_MARKERS && times > 1 {
@@ -187,44 +154,37 @@ impl Timeline {
     }
 }
 
-fn draw_axis(svg: &mut String, scale: &TimeScale, layout: &ChartLayout, bottom: f64) {
+fn draw_axis(svg: &mut String, scale: &TimeScale, bottom: f64) {
     let mut last = f64::MIN;
     let mut day = String::new();
     for (timestamp, x) in &scale.anchors {
         // A time label is about 54 units wide, and starts at its tick.
-        if x - last < 66.0 || *x > layout.width - 54.0 {
+        if x - last < 66.0 || *x > WIDTH - 54.0 {
             continue;
         }
         last = *x;
         let _ = write!(svg, "<path class=\"tick\" d=\"M{x:.1} {:.1}V{bottom}\"/>", MARGIN_TOP - 5.0);
-        let when = timestamp.to_string();
-        let (date, clock) = when.split_once(' ').unwrap_or_default();
+        let (date, clock) = (date_of(*timestamp), timestamp.time_of_day());
         let _ = write!(svg, "<text class=\"time\" x=\"{x:.1}\" y=\"{:.1}\">{clock}</text>", MARGIN_TOP - 9.0);
         if day != date {
-            date.clone_into(&mut day);
+            day.clone_from(&date);
             let _ = write!(svg, "<text class=\"date\" x=\"{x:.1}\" y=\"{:.1}\">{date}</text>", MARGIN_TOP - 22.0);
         }
     }
     svg.push('\n');
 }
 
-fn draw_lane(
-    svg: &mut String,
-    scale: &TimeScale,
-    layout: &ChartLayout,
-    top: f64,
-    name: &str,
-    bands: impl Iterator<Item = Band>,
-) {
+fn draw_lane(svg: &mut String, scale: &TimeScale, top: f64, lane: &Lane) {
     let band_y = top + BAND_OFFSET;
     let _ = writeln!(
         svg,
         "<path class=\"lane\" d=\"M0 {top:.1}H{}\"/><text class=\"name\" x=\"6\" y=\"{:.1}\">{}</text>",
-        layout.width,
-        if layout.is_narrow { band_y - 6.0 } else { band_y + 14.5 },
-        escape_html(&name.chars().take(22).collect::<String>())
+        WIDTH,
+        band_y + 14.5,
+        escape_html(&lane.member.chars().take(22).collect::<String>())
     );
-    for Band { from, to, class, labels } in bands {
+    for &StateInterval { from, to, state } in &lane.intervals {
+        let (class, labels) = band_style(state);
         let x = scale.x_position(from);
         let width = (scale.x_position(to) - x).max(1.0);
         let _ = write!(
@@ -242,41 +202,34 @@ fn draw_lane(
     }
 }
 
-fn interval_class_and_labels(state: MariadbdIntervalState, size: u32) -> (&'static str, Vec<String>) {
-    let (class, label) = match state {
-        MariadbdIntervalState::Down | MariadbdIntervalState::Crashed => ("down", "down"),
-        MariadbdIntervalState::RecoveringPosition => ("recovering", "recovering position"),
-        MariadbdIntervalState::Starting => ("starting", "starting"),
-        MariadbdIntervalState::Joining => ("starting", "joining"),
-        MariadbdIntervalState::Stopping => ("starting", "stopping"),
-        MariadbdIntervalState::Primary => ("primary", "primary"),
-        MariadbdIntervalState::NonPrimary => ("nonprimary", "no quorum"),
-        MariadbdIntervalState::Unknown | MariadbdIntervalState::NoLog => ("unknown", "unknown"),
+/// Returns the CSS class of a band, and its labels from longest to shortest. The first label that fits is drawn.
+fn band_style(state: ServerState) -> (&'static str, Vec<String>) {
+    let (class, label, size) = match state {
+        ServerState::Down => ("down", "down", 0),
+        ServerState::Starting => ("starting", "starting", 0),
+        ServerState::Joining => ("starting", "joining", 0),
+        ServerState::Stopping => ("starting", "stopping", 0),
+        ServerState::Primary(size) => ("primary", "primary", size),
+        ServerState::NonPrimary(size) => ("nonprimary", "no quorum", size),
+        ServerState::Unknown => ("unknown", "unknown", 0),
     };
     let sized = [format!("{label}, component of {size}"), format!("{label}, {size}")];
     (class, sized.into_iter().filter(|_| size > 0).chain([label.to_owned()]).collect())
 }
 
 /// Returns the SVG shape of an event marker centered on (x, y). Kinds differ in shape as well as in color.
-pub(super) fn marker_shape(kind: TimelineEventKind, x: f64, y: f64) -> String {
+pub(super) fn marker_shape(kind: EventKind, x: f64, y: f64) -> String {
     let path = |d: String| format!("<path d=\"{d}\"/>");
     match kind {
-        TimelineEventKind::Start => path(format!("M{:.1} {:.1}l9 5l-9 5z", x - 4.0, y - 5.0)),
-        TimelineEventKind::Stop => path(format!("M{:.1} {:.1}h8v8h-8z", x - 4.0, y - 4.0)),
-        TimelineEventKind::Crash => path(format!("M{:.1} {:.1}l9 9m0 -9l-9 9", x - 4.5, y - 4.5)),
-        TimelineEventKind::StateTransfer => path(format!("M{:.1} {y:.1}l5 -5v3h4v4h-4v3z", x - 5.0)),
-        TimelineEventKind::Decision => path(format!("M{x:.1} {:.1}l5 5l-5 5l-5 -5z", y - 5.0)),
-        TimelineEventKind::Diagnosis => format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4.5\"/>"),
-        TimelineEventKind::Problem => path(format!("M{x:.1} {:.1}l5.5 9.5h-11z", y - 5.5)),
-        TimelineEventKind::View { .. } | TimelineEventKind::Note => {
+        EventKind::Start => path(format!("M{:.1} {:.1}l9 5l-9 5z", x - 4.0, y - 5.0)),
+        EventKind::Stop => path(format!("M{:.1} {:.1}h8v8h-8z", x - 4.0, y - 4.0)),
+        EventKind::Crash => path(format!("M{:.1} {:.1}l9 9m0 -9l-9 9", x - 4.5, y - 4.5)),
+        EventKind::StateTransfer => path(format!("M{:.1} {y:.1}l5 -5v3h4v4h-4v3z", x - 5.0)),
+        EventKind::Decision => path(format!("M{x:.1} {:.1}l5 5l-5 5l-5 -5z", y - 5.0)),
+        EventKind::Diagnosis => format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4.5\"/>"),
+        EventKind::Problem => path(format!("M{x:.1} {:.1}l5.5 9.5h-11z", y - 5.5)),
+        EventKind::View { .. } | EventKind::Note => {
             format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"2.5\"/>")
         }
     }
 }
-
-/// SVG fill patterns that keep the state bands distinguishable in black-and-white print. They are outside the
-/// charts, because a browser ignores patterns in a hidden element.
-pub(super) const SVG_PATTERN_DEFS: &str = "<svg class=\"patterns\" aria-hidden=\"true\"><defs>\
-<pattern id=\"hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect width=\"6\" height=\"6\" fill=\"#f6c667\"/><path d=\"M0 0V6\" stroke=\"#b86e00\" stroke-width=\"2\"/></pattern>\
-<pattern id=\"dots\" width=\"5\" height=\"5\" patternUnits=\"userSpaceOnUse\"><rect width=\"5\" height=\"5\" fill=\"#dbe9f6\"/><circle cx=\"2\" cy=\"2\" r=\"1\" fill=\"#6f9cc4\"/></pattern>\
-</defs></svg>\n";

@@ -65,7 +65,7 @@ RSpec.describe 'the agent API', type: :cluster do
     browser = ['ip', 'netns', 'exec', lab.client_namespace, 'timeout', (60 * Lab::TIMEOUT_FACTOR).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
                '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
     page = wait('the browser to show Healthy') { Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: HEALTHY</title>') } }
-    expect(page).to include('<th scope="row">mysql/2</th>', '<td>one VM</td><td>continues</td>', '<dd>3 of 3</dd>')
+    expect(page).to include('<th scope="row">mysql/2</th>', '<dd>3 of 3</dd>')
     pid = lab.mariadbd(0)
     sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])

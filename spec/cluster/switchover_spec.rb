@@ -115,12 +115,11 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(writers).to eq(['mysql/2'])
   end
 
-  it 'exits with 2 for an unknown member, and for a table name without a database' do
+  it 'exits with 2 for an unknown member' do
     [%w[switchover], %w[restart], %w[bootstrap], %w[rejoin], %w[member out], %w[maintenance start]].each do |command|
       expect(run_ctl(0, *command, 'mysql/9')).to match([2, %r{mysql/9 is not a member; members are mysql/0, mysql/1, mysql/2}])
     end
     expect(run_ctl(0, *%w[member out mysql/1])).to match([2, %r{bosh ssh mysql/1}])
-    expect(run_ctl(0, 'schema', 'change', '--compatible', 'CREATE INDEX again ON entries (note(9))').first).to eq(2)
   end
 
   it 'has galera-ctl on the PATH with completions, and explains a wrong VM, user or job' do
@@ -141,55 +140,7 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(lab.exec(0, 'test', '-f', json.call('report', '--last', '1m')['bundle'])).to be_ok
   end
 
-  def add_index(member, *options) = run_ctl(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
-  def members_with_index = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
   def server_processes = lab.members.map { |m| wait("the agent of #{m}") { observation(m)['process'] }.values_at('pid', 'start_ticks') }
-
-  it 'refuses a schema change while a session is still active' do
-    member = (lab.members - [current_writer]).first
-    open = connect(member).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
-    expect(add_index(member, '--compatible', '--wait', '1s')).to match([1, /still active: 1.*the table was not changed/])
-    wait_draining(member, false)
-  ensure
-    open&.close
-  end
-
-  # A switchover never closes sessions on the Unix socket.
-  it 'retries a schema change while a session locks the table, and fails after three attempts' do
-    holder = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT)
-    holder.query_once('BEGIN; SELECT COUNT(*) FROM ledger.entries')
-    comment = -> { run_ctl(0, 'schema', 'change', '--compatible', "ALTER TABLE ledger.entries COMMENT 'held'") }
-    comment_applied = -> { rows(0, 'SHOW CREATE TABLE ledger.entries').join.include?('held') }
-    expect(comment.call).to match([1, /held it in each of 3 attempts/])
-    expect(comment_applied.call).to be(false)
-    wait_healthy
-    again = Thread.new(&comment)
-    tries = []
-    wait('the second attempt') { (tries |= lab.persistent_client(0).query("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'")).size > 1 }
-    holder.close
-    expect(again.value).to match([0, /has held the table for 5 s.*The table was changed/])
-    expect(comment_applied.call).to be(true)
-    # Finish the change, because the proxies avoid a member whose definitions differ.
-    rows(0, "ALTER TABLE ledger.entries COMMENT 'held'")
-    wait_no_differences
-    wait_draining(0, false)
-  ensure
-    holder&.close
-  end
-
-  it 'applies a schema change to one member at a time' do
-    first = current_writer
-    expect(add_index(first)).to match([3, /add --compatible/])
-    without_errors('schema change') { expect(add_index(first, '--compatible')).to match([0, /is Synced again/]) }
-    expect(members_with_index).to eq([first])
-    expect(add_index(first, '--compatible')).to match([1, /schema change failed on #{first}.*error 1061/])
-    expect(supervisor(first)['fence']).to be_nil
-    wait_healthy
-    second, last = lab.members - [first]
-    expect(add_index(second, '--compatible')).to match([0, /is Synced again.*table definition yet: #{last}\. Run/])
-    expect(add_index(last, '--compatible')).to match([0, /is Synced again.*The schema change is complete/])
-    expect(members_with_index).to eq(lab.members)
-  end
 
   it 'aborts a rolling restart when a member becomes unhealthy while clients are drained' do
     before, first = server_processes, (lab.members - [current_writer]).first
@@ -224,12 +175,11 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql/2' => 72)
   end
 
-  it 'ignores an unauthenticated proxy, and refuses a schema change without a proxy' do
+  it 'ignores an unauthenticated proxy' do
     proxies.each { |p| lab.exec(p, 'pkill', '-STOP', '-x', 'haproxy') }
     wait('the proxy reports to expire') { proxy_reports(0).empty? }
     lab.exec(1, 'curl', '-H', 'X-Galera-Proxy: proxy-0,1,1', '-H', 'X-Galera-Proxy-Key: guessed', "http://#{lab.address(0)}:9200/")
     expect(proxy_reports(0)).to eq([])
-    expect(add_index(0, '--compatible')).to match([3, /no proxy of this release checks mysql.0/])
   ensure
     proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
     lab.members.each { |m| wait_draining(m, false) }

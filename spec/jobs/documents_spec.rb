@@ -79,7 +79,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'keep help texts within 80 columns', :executables do
     commands = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten - ['help']
     helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
-    helps += [%w[member out], %w[schema change]].map { |c| [galera_ctl, *c] }
+    helps += [[galera_ctl, 'member', 'out']]
     wide = helps.to_h { |command| [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }] }
     expect(wide.reject { |_, lines| lines.empty? }).to eq({})
   end

@@ -80,7 +80,7 @@ pub fn observe_files_and_processes(
         proxies: Vec::new(),
         stall_damping_active: false,
         missing_tables: Vec::new(),
-        schema: None,
+        unsupported_tables: None,
         consistency: read_consistency_status(&config.paths.state_dir),
         quarantined_dirs: datadir
             .list_quarantined_and_abandoned_dirs()

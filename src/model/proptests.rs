@@ -96,7 +96,7 @@ proptest! {
                 decision => Some(decision),
             };
             let supervisor_view = own.clone().with(|o| {
-                (o.log_findings, o.listening_ports, o.write_stall, o.missing_tables, o.schema, o.host, o.peer_ports, o.arbitrators) = Default::default();
+                (o.log_findings, o.listening_ports, o.write_stall, o.missing_tables, o.unsupported_tables, o.host, o.peer_ports, o.arbitrators) = Default::default();
                 (o.stall_damping_active, o.capacity, o.journal_stats) = Default::default();
             });
             let non_primary_decision = |own| decide_without_primary(&cluster, AutoRecovery::Provable, &cluster.members[n], own, &peers_except(&peers, n));

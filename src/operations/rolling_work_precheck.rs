@@ -1,4 +1,4 @@
-//! Decides whether planned work on one member, such as a rolling schema change, may start.
+//! Decides whether planned work on one member, such as a restart, may start.
 //!
 //! Planned work can always wait, so these checks are stricter than the leave rule: any doubt is a refusal.
 
@@ -9,7 +9,7 @@ use protocol::backup::member_status::BackupTask;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::{HealthState, evaluate_health, has_write_impairment};
 use protocol::rules::leave::{BoshStopIntent, LeaveRefused, check_leave};
-use protocol::rules::switchover::{ProxyStatus, STRICT_HEALTH_POLICY, SwitchoverRefused, choose_switchover_target};
+use protocol::rules::switchover::{STRICT_HEALTH_POLICY, SwitchoverRefused, choose_switchover_target};
 use protocol::types::observation::{PeerStatus, SupervisorPhase};
 
 /// Reason why planned work on a member may not start. A leading `String` field is the name of the member concerned.
@@ -23,9 +23,6 @@ pub enum RollingWorkRefused {
     /// The named member is Synced, but its supervisor is not in the Serving phase or its writes are starting to stall.
     NotStable(String),
     BackupRunning(String),
-    /// No proxy would drain the named member, and its health check would keep attracting clients from other load
-    /// balancers.
-    CannotDrainClients(String),
     /// A member or an arbitrator is missing from the primary component.
     VoteMissing,
     LeaveRefused(Box<LeaveRefused>),
@@ -39,11 +36,6 @@ impl fmt::Display for RollingWorkRefused {
             RollingWorkRefused::Fenced(name, owner) => write!(f, "{name} is fenced by {owner}"),
             RollingWorkRefused::NotStable(name) => write!(f, "{name} is Synced but not stable yet"),
             RollingWorkRefused::BackupRunning(name) => write!(f, "a backup is being taken from {name}"),
-            RollingWorkRefused::CannotDrainClients(name) => write!(
-                f,
-                "no proxy of this release checks {name}, so its clients would stay and hang. Run `galera-ctl member \
-                 out` first: its health check then fails for every load balancer. Run `galera-ctl member in` afterwards"
-            ),
             RollingWorkRefused::VoteMissing => f.write_str("a member or an arbitrator is not in the primary component"),
             RollingWorkRefused::LeaveRefused(reason) => reason.fmt(f),
         }
@@ -76,20 +68,6 @@ pub fn check_rolling_work(
         .map_err(|refusal| RollingWorkRefused::LeaveRefused(Box::new(refusal)))
 }
 
-/// Checks that clients can be kept away from a member that keeps running. Only this release's proxies honor a drain
-/// request; other load balancers react only if the member is out of rotation.
-pub fn check_clients_can_drain(
-    name: &str,
-    out_of_rotation: bool,
-    proxies: &[ProxyStatus],
-) -> Result<(), RollingWorkRefused> {
-    if out_of_rotation || !proxies.is_empty() {
-        Ok(())
-    } else {
-        Err(RollingWorkRefused::CannotDrainClients(name.to_owned()))
-    }
-}
-
 fn check_member_stable(
     peer: &PeerStatus,
     operation_id: Uuid,
@@ -116,19 +94,6 @@ fn check_member_stable(
         }
         other => Err(RollingWorkRefused::SwitchoverRefused(SwitchoverRefused::Unhealthy(name, other))),
     }
-}
-
-/// Returns true if `statement` is a single DDL statement that is safe for a rolling schema upgrade (RSU). DML is
-/// rejected because it would still replicate, once for each member that runs it.
-pub fn is_rsu_safe(statement: &str) -> bool {
-    const ALLOWED_PREFIXES: [&str; 3] = ["ALTER TABLE ", "CREATE INDEX ", "DROP INDEX "];
-    /// Keywords of DDL that removes rows or rejects rows that other members accept. Under RSU that would take effect at
-    /// a different time on each member.
-    const FORBIDDEN_KEYWORDS: [&str; 6] = ["PARTITION", "RENAME", "TABLESPACE", "UNIQUE", "PRIMARY", "CHECK"];
-    let text = statement.split_whitespace().collect::<Vec<_>>().join(" ").to_uppercase();
-    ALLOWED_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
-        && !text.trim_end_matches(';').contains(';')
-        && !text.split(|c: char| !c.is_alphabetic() && c != '_').any(|word| FORBIDDEN_KEYWORDS.contains(&word))
 }
 
 #[cfg(test)]
@@ -165,31 +130,5 @@ mod tests {
             );
             assert!(actual.contains(expected), "{actual} is not {expected}");
         });
-    }
-
-    #[test]
-    fn member_must_be_out_of_rotation_without_a_proxy() {
-        let proxy = || ProxyStatus::parse("a,1,1", false);
-        check_all_rows(
-            [(false, proxy(), true), (true, None, true), (false, None, false)],
-            |(out_of_rotation, proxy, expected)| {
-                assert_eq!(check_clients_can_drain("mysql/0", out_of_rotation, proxy.as_slice()).is_ok(), expected);
-            },
-        );
-    }
-
-    #[test]
-    fn only_single_ddl_statements_are_rsu_safe() {
-        let rows = [
-            (" alter\n table a.b ADD c INT;\n", true),
-            ("DROP INDEX i ON a.b", true),
-            ("ALTER TABLE a.b TRUNCATE PARTITION p", false),
-            ("ALTER TABLE a.b ADD UNIQUE(c)", false),
-            ("ALTER TABLE a.b ADD unique_name INT", true),
-            ("DROP TABLE a.b", false),
-            ("UPDATE a.b SET c = c + 1", false),
-            ("ALTER TABLE a.b FORCE; DELETE FROM a.b", false),
-        ];
-        check_all_rows(rows, |(statement, expected)| assert_eq!(is_rsu_safe(statement), expected, "{statement}"));
     }
 }

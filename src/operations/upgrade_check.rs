@@ -9,7 +9,7 @@ use galera::release_series::ReleaseSeries;
 use protocol::rules::donor_selection::series_required_by_donors;
 use protocol::types::datadir::FileState;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
-use protocol::types::schema_fingerprint::TableCountWithExamples;
+use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::removed_options::{RemovedOptionEffect, find_removed_options};
 

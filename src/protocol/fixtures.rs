@@ -109,7 +109,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
         proxies: Vec::new(),
         stall_damping_active: false,
         missing_tables: Vec::new(),
-        schema: None,
+        unsupported_tables: None,
         quarantined_dirs: Vec::new(),
         wsrep: None,
         disk: DatadirState {

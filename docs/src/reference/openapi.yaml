@@ -119,11 +119,11 @@ paths:
                   client_connections: {type: integer, nullable: true, description: "Number of client sessions, or null outside a primary component"}
                   proxies: {type: array, items: {type: object, required: [name, writer_index]}, description: Same as GET /v1/proxies}
                   stall_damping_active: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did so in the last 45 s"}
-                  schema:
+                  unsupported_tables:
                     type: object
                     nullable: true
-                    description: A fingerprint of the table definitions, and the tables that Galera does not support
-                    required: [fingerprint, server_version, first_seqno, last_seqno, unsupported_tables]
+                    description: The tables that Galera does not support
+                    required: [without_pk, not_innodb]
                   consistency:
                     type: object
                     description: Known differences between the members' definitions and rows, and the last data check

@@ -23,7 +23,6 @@ use crate::ctl::rejoin::RejoinArgs;
 use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::repair::RepairArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
-use crate::ctl::rolling::schema_change::SchemaSubcommand;
 use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
 use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};
@@ -106,12 +105,6 @@ enum CtlSubcommand {
         ("Resume it", "galera-ctl maintenance off"),
     ]))]
     Maintenance(MaintenanceArgs),
-    /// Change a table on one member at a time (RSU)
-    #[command(subcommand, after_help = examples(&[(
-        "Add an index on this member",
-        "galera-ctl schema change --compatible \\\n    'CREATE INDEX by_date ON shop.orders (created_at)'",
-    )]))]
-    Schema(SchemaSubcommand),
     /// Take, list, verify and restore backups
     ///
     /// These commands need the backup job on this VM.
@@ -233,7 +226,6 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::Member(args) => args.run(&config),
         CtlSubcommand::Switchover(args) => args.run(&config),
         CtlSubcommand::Restart(args) => args.run(&config),
-        CtlSubcommand::Schema(args) => args.run(&config),
         CtlSubcommand::Seqno(format) => local_status::print_seqno(&config, format.json),
         CtlSubcommand::State(format) => local_status::print_galera_check_state(&config, format.json),
         CtlSubcommand::CheckDataErrand { errand_config } => {

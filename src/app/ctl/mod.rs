@@ -4,7 +4,7 @@
 //! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`journal_events`].
 //! - Investigate an incident: [`report`].
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
-//!   `member`), [`rolling`] (`restart`, `repair`, `schema`).
+//!   `member`), [`rolling`] (`restart`, `repair`).
 //! - Run another program: [`backup`], [`sql`].
 //!
 //! [`galera_ctl_yml`] loads the configuration.

@@ -30,9 +30,8 @@ pub struct DrainGraceArgs {
 }
 
 impl DrainGraceArgs {
-    /// Closes the sessions of a draining member as they become idle. Returns the number still active when the grace
-    /// period ends.
-    pub(super) fn drain_clients(self, config: &MemberConfig, member: &Member) -> Result<usize> {
+    /// Closes the sessions of a draining member as they become idle.
+    pub(super) fn drain_clients(self, config: &MemberConfig, member: &Member) -> Result<()> {
         wait_for_successor(config, member, None, |message| print_line!("{message}"))?;
         print_line!("{}", drain_started_message(&member.name));
         let active_sessions = wait_for_proxies_and_close_sessions(
@@ -41,7 +40,7 @@ impl DrainGraceArgs {
             self.wait.unwrap_or(config.timeouts.drain_grace),
         )?;
         print_line!("{}", drain_finished_message(active_sessions));
-        Ok(active_sessions)
+        Ok(())
     }
 }
 
@@ -93,7 +92,7 @@ impl MemberSubcommand {
             && !fetch_proxy_statuses(&client, local)?.is_empty()
         {
             with_members_draining(&client, &[local], || {
-                grace.drain_clients(config, local).and_then(|_| set_out(true))
+                grace.drain_clients(config, local).and_then(|()| set_out(true))
             })?;
         } else {
             set_out(true)?;
@@ -150,7 +149,7 @@ impl SwitchoverArgs {
                     format!("{} accepts no new clients. Another switchover, restart or drain may be running", to.name)
                 })?;
                 with_members_draining(&client, from.as_slice(), || {
-                    from.map_or(Ok(0), |from| grace.drain_clients(config, from))?;
+                    from.map_or(Ok(()), |from| grace.drain_clients(config, from))?;
                     wait_for_proxies_until(&client, to, |proxy_statuses| {
                         switchover::agreed_writer_index(proxy_statuses) == Ok(Some(to.index))
                     })

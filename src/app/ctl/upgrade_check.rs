@@ -10,7 +10,7 @@ use operations::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
-use protocol::types::schema_fingerprint::TableCountWithExamples;
+use protocol::types::unsupported_tables::TableCountWithExamples;
 use serde_json::json;
 
 use crate::option_check::read_my_cnf;

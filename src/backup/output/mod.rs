@@ -12,7 +12,7 @@ use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecor
 use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
-use protocol::types::schema_fingerprint::TableCountWithExamples;
+use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::archived_transaction::ArchivedTransaction;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};

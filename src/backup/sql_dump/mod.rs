@@ -12,7 +12,7 @@ use host::sql::{LossyUtf8Column, quote_literal};
 use mysql::prelude::Queryable;
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
-use protocol::types::schema_fingerprint::TableCountWithExamples;
+use protocol::types::unsupported_tables::TableCountWithExamples;
 use tooling::backup_args::RestorePointArgs;
 use tooling::progress_meter::ProgressMeter;
 use tooling::unsupported_tables::find_non_innodb_tables;

@@ -745,7 +745,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         ClusterCode::MembersDiffer => (
             "",
             "list all differences, then choose only one of the repairs below",
-            "Do not repair during a rolling schema change, which also causes this",
+            "Do not repair before you know which member has the correct data",
         ),
         ClusterCode::Healthy => {
             ("the cluster is serving clients", "nothing to do", "Do not bootstrap: the cluster is running")

@@ -1,7 +1,7 @@
 //! Warnings about conditions that are harmless now but would make the next failure worse.
 
 use protocol::types::observation::Observation;
-use protocol::types::schema_fingerprint::{TableCountWithExamples, UnsupportedTables};
+use protocol::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
 
 use super::cluster_snapshot::{ClusterSnapshot, tmp_or_log_dir_fault};
 use super::warning::ClusterWarning;
@@ -46,7 +46,7 @@ fn largest_table_list(
     snapshot: &ClusterSnapshot,
     select: fn(&UnsupportedTables) -> &TableCountWithExamples,
 ) -> Option<TableCountWithExamples> {
-    let all = snapshot.observations.iter().filter_map(|o| Some(select(&o.schema.as_ref()?.unsupported_tables)));
+    let all = snapshot.observations.iter().filter_map(|o| o.unsupported_tables.as_ref().map(select));
     all.max_by_key(|tables| tables.count).filter(|tables| tables.count > 0).cloned()
 }
 

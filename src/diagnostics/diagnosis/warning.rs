@@ -10,7 +10,7 @@ use protocol::types::disk_usage::DiskSpace;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::process_and_crashes::CrashStats;
-use protocol::types::schema_fingerprint::TableCountWithExamples;
+use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use super::codes::WarningCode;
 use super::data_difference_rules::MemberDifferences;

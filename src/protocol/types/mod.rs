@@ -23,4 +23,4 @@ pub mod maintenance;
 pub mod observation;
 pub mod position_status;
 pub mod process_and_crashes;
-pub mod schema_fingerprint;
+pub mod unsupported_tables;

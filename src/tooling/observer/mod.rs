@@ -6,9 +6,9 @@ mod disk_usage_monitor;
 mod journal_monitor;
 mod oom_and_swap;
 mod port_probe;
-pub mod schema_monitor;
 mod status_monitor;
 mod supervisor_poller;
+pub mod table_monitor;
 mod write_stalls;
 
 use std::sync::{Arc, Mutex};
@@ -36,9 +36,9 @@ use self::disk_probe::DiskWriteProbe;
 use self::disk_usage_monitor::DiskUsageMonitor;
 use self::journal_monitor::JournalMonitor;
 use self::port_probe::PeerPortProber;
-use self::schema_monitor::SchemaChecksumMonitor;
 use self::status_monitor::StatusMonitor;
 use self::supervisor_poller::SupervisorPoller;
+use self::table_monitor::TableMonitor;
 use self::write_stalls::{
     STALL_THRESHOLD, WriteStallContext, WriteStallDetector, count_client_sessions, query_metadata_locks,
 };
@@ -90,7 +90,7 @@ pub struct MemberObserver {
     status_monitor: Mutex<StatusMonitor>,
     disk_usage_monitor: Mutex<DiskUsageMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
-    schema_monitor: Arc<SchemaChecksumMonitor>,
+    table_monitor: Arc<TableMonitor>,
     /// Time of the last counted `mariadbd` crash, and the number of crashes since the observer was created.
     crash_counter: Mutex<(Timestamp, u64)>,
 }
@@ -115,7 +115,7 @@ impl MemberObserver {
             status_monitor: Mutex::default(),
             disk_usage_monitor: Mutex::default(),
             journal_monitor: Mutex::default(),
-            schema_monitor: Arc::default(),
+            table_monitor: Arc::default(),
             crash_counter: Mutex::new((clock::now(), 0)),
         })
     }
@@ -150,8 +150,9 @@ impl MemberObserver {
             if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.status_monitor.lock()) {
                 observation.capacity = monitor.poll(&self.sql, server, started_at.elapsed());
             }
-            let synced_at = observation.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
-            observation.schema = synced_at.and_then(|seqno| self.schema_monitor.poll(server, seqno));
+            if observation.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_synced()) {
+                observation.unsupported_tables = self.table_monitor.poll(server);
+            }
             observation.crashes = self.crash_stats();
             observation.journal_stats = self
                 .journal_monitor

@@ -1,11 +1,10 @@
-//! Rolling operations, which work on one member at a time: [`restart`], [`repair`] and [`schema_change`] changes.
+//! Rolling operations, which work on one member at a time: [`restart`] and [`repair`].
 //!
 //! The fence and the client drain are both leases. If the command dies, they expire and the member starts and takes
 //! clients under the normal rules.
 
 pub mod repair;
 pub mod restart;
-pub mod schema_change;
 
 use std::time::{Duration, Instant};
 
@@ -29,7 +28,7 @@ use super::switchover_and_rotation::{DrainGraceArgs, poll_members};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// One member's step in a rolling restart or schema change.
+/// One member's step in a rolling restart or a repair.
 struct RollingMemberOperation<'a> {
     config: &'a MemberConfig,
     client: AgentClient,
@@ -51,18 +50,17 @@ impl<'a> RollingMemberOperation<'a> {
         check_rolling_work(&self.member.name, self.operation_id, peers, self.config.cluster.arbitrators.len())
     }
 
-    /// Runs `work` while the member is fenced and its clients are drained. `work` receives the number of sessions that
-    /// were still active after the grace period.
-    fn run_fenced_and_drained<T>(&self, grace: DrainGraceArgs, work: impl FnOnce(usize) -> Result<T>) -> Result<T> {
+    /// Runs `work` while the member is fenced and its clients are drained.
+    fn run_fenced_and_drained<T>(&self, grace: DrainGraceArgs, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let recheck = || self.check_preconditions(&poll_members(self.config)).map_err(|blocker| anyhow!("{blocker}"));
         let while_fenced = || {
             recheck()?;
             with_members_draining(&self.client, &[self.member], || {
-                let active_sessions = grace.drain_clients(self.config, self.member)?;
+                grace.drain_clients(self.config, self.member)?;
                 // Draining takes seconds, so confirm that the fence and the preconditions still hold.
                 self.fence_member(true)?;
                 recheck()?;
-                work(active_sessions)
+                work()
             })
         };
         self.run_fenced(while_fenced)

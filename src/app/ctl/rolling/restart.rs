@@ -60,7 +60,7 @@ impl RollingRestartArgs {
             remaining.retain(|name| *name != operation.member.name);
             // Once the fence is released, the supervisor restarts mariadbd under the normal join rule.
             let result = operation
-                .run_fenced_and_drained(self.grace, |_| stop_member(operation))
+                .run_fenced_and_drained(self.grace, || stop_member(operation))
                 .and_then(|()| operation.wait_until_healthy());
             result.with_context(|| restart_aborted_message(&operation.member.name, &remaining))?;
         }

@@ -2,7 +2,7 @@
 
 use protocol::types::capacity::WriteRate;
 use protocol::types::cluster_topology::Arbitrator;
-use protocol::types::schema_fingerprint::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
+use protocol::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
 
 use super::*;
 
@@ -25,8 +25,7 @@ fn risk_warnings_start_at_their_thresholds() {
     let with_tables = |without_pk: u32, not_innodb: u32| {
         let tables = |count| TableCountWithExamples::from_names((0..count).rev().map(|n| format!("x/t{n}")).collect());
         let unreplicated = UnsupportedTables { without_pk: tables(without_pk), not_innodb: tables(not_innodb) };
-        primary_of_three(2)
-            .with(|o| o.schema = Some(SchemaSummary { unsupported_tables: unreplicated, ..SchemaSummary::default() }))
+        primary_of_three(2).with(|o| o.unsupported_tables = Some(unreplicated))
     };
     let rows = [
         (syncs(true), None),
@@ -79,8 +78,10 @@ fn risk_warnings_start_at_their_thresholds() {
         );
         assert!(messages.iter().zip(prefix).all(|(messages, prefix)| messages.starts_with(prefix)), "{messages:?}");
     });
-    let alone =
-        Observation { schema: with_tables(1, 1).schema, ..primary_member(0, 9, &[0]).with_configured_cluster_size(1) };
+    let alone = Observation {
+        unsupported_tables: with_tables(1, 1).unsupported_tables,
+        ..primary_member(0, 9, &[0]).with_configured_cluster_size(1)
+    };
     assert_eq!(
         diagnose(&cluster_of_size(1), &all_reachable([alone])).warnings,
         [ClusterWarning::SingleNode],

@@ -31,7 +31,7 @@ use super::journal_stats::JournalStats;
 use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
 use super::process_and_crashes::{CrashStats, ServerProcess};
-use super::schema_fingerprint::SchemaSummary;
+use super::unsupported_tables::UnsupportedTables;
 use crate::backup::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
 use crate::rules::switchover::ProxyStatus;
@@ -66,8 +66,8 @@ pub struct Observation {
     pub stall_damping_active: bool,
     /// Tables (`schema/table`) with missing files, as logged by MariaDB since it started or by the last SST.
     pub missing_tables: Vec<String>,
-    /// The latest summary of the table definitions. Only collected while the member is Synced.
-    pub schema: Option<SchemaSummary>,
+    /// Only collected while the member is Synced.
+    pub unsupported_tables: Option<UnsupportedTables>,
     /// Known differences between the members' definitions and rows.
     pub consistency: ConsistencyStatus,
     /// Names of the quarantined data directories next to the current one.

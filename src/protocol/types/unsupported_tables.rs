@@ -1,4 +1,4 @@
-//! Schema summaries, which list unsupported tables and show `galera-ctl schema change` which members have a change.
+//! The tables of a member that Galera replicates badly or not at all.
 
 use std::fmt;
 
@@ -6,23 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::format::format_names;
 
-/// A fingerprint of the columns and indexes of a member's user InnoDB tables, and the seqno range for which it is
-/// valid.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SchemaSummary {
-    pub fingerprint: String,
-    /// Version of the server that the fingerprint was taken on. Fingerprints are comparable only within one version,
-    /// because versions may describe the same column differently.
-    pub server_version: String,
-    /// The first seqno at which the schema is known to have had this fingerprint.
-    pub first_seqno: u64,
-    /// The last seqno at which the schema is known to have had this fingerprint. Below `first_seqno` while the range is
-    /// empty.
-    pub last_seqno: u64,
-    pub unsupported_tables: UnsupportedTables,
-}
-
-/// User tables that Galera replicates badly or not at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnsupportedTables {
     /// InnoDB tables without a primary key. The field name avoids "key", which incident reports would redact as a

@@ -66,8 +66,8 @@ instance_groups:
         server:
           certificate: ((galera_agent_server.certificate))
           private_key: ((galera_agent_server.private_key))
-        # The errands of Cloud Foundry's releases have no client certificate. To use them, remove `client`
-        # before the first deploy. On a running cluster, deploy `tls.mode: used` first.
+        # To allow API clients that have no certificate, remove `client` before the first deploy.
+        # On a running cluster, deploy `tls.mode: used` first.
         client:
           certificate: ((galera_agent_client.certificate))
           private_key: ((galera_agent_client.private_key))

@@ -4,16 +4,6 @@ require_relative 'triggered_fault'
 require_relative 'disk'
 
 module Chaos
-  # Calls a route of the Cloud Foundry galera-agent API from the member's own VM.
-  def self.call_cf_api(lab, name, route, method = 'POST')
-    tls = '/var/vcap/jobs/galera-agent/config/tls'
-    lab.exec(name, 'sh', '-c', <<~SH, limit: 90)
-      config=/var/vcap/jobs/galera-agent/config/galera-agent.yml
-      call() { curl --silent --max-time 60 -u "$(jq -r '.username + ":" + .password' $config)" -X #{method} "$@"; }
-      if grep -q client_ca $config; then call --insecure --cert #{tls}/client.pem --key #{tls}/client.key https://127.0.0.1:9200/#{route}
-      else call http://127.0.0.1:9200/#{route}; fi
-    SH
-  end
 
   # Injects and repairs the faults of a schedule. A fault that does not apply, for example because the VM is off, is
   # skipped.
@@ -358,26 +348,6 @@ module Chaos
       from = item.how == 'one' ? item.on : all.take(2)
       from.map { |i| Thread.new { log_result(i, up?(i) && @lab.run_errand('bootstrap', instance: member_name(i)).values.first) } }.each(&:join)
     end
-
-    # Calls one route of the Cloud Foundry API, or the sequence of its bootstrap errand: stop all members, bootstrap the
-    # most advanced one, join the rest.
-    def during_cf_api(item)
-      index = item.on.first
-      return cf_bootstrap_sequence if item.how == 'errand'
-      log_result(index, api(index, item.how))
-      yield
-      log_result(index, api(index, 'start_mysql_join')) if item.how == 'stop_mysql'
-    end
-
-    def cf_bootstrap_sequence
-      all.each { |i| log_result(i, api(i, 'stop_mysql')) }
-      positions = all.to_h { |i| [i, api(i, 'sequence_number', 'GET')&.out.to_i] }
-      first = positions.max_by(&:last).first
-      log_result(first, api(first, 'start_mysql_bootstrap'))
-      (all - [first]).each { |i| log_result(i, api(i, 'start_mysql_join')) }
-    end
-
-    def api(index, route, method = 'POST') = up?(index) ? Chaos.call_cf_api(@lab, member_name(index), route, method) : nil
 
     def during_maintenance(item)
       index = item.on.first

@@ -62,9 +62,7 @@ module Chaos
         return [:errand, advised['command'][/--instance (\S+)/, 1]] if advised
       end
       member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
-      return [:rejoin, member['name'], member['message'].match?(INCONSISTENT)] if member && diagnosis['class'] == 'degraded'
-      stopped = diagnosis['members'].find { |m| m['message'].include?('/start_mysql_join starts it') }
-      [:join, stopped['name']] if stopped && diagnosis['members'].any? { |m| m['code'] == 'MemberOk' }
+      [:rejoin, member['name'], member['message'].match?(INCONSISTENT)] if member && diagnosis['class'] == 'degraded'
     end
 
     def perform(what, *arguments)
@@ -72,7 +70,6 @@ module Chaos
       when :forced then force_bootstrap(*arguments)
       when :errand then errand(*arguments)
       when :rejoin then abandon_data(*arguments)
-      when :join then record_action("/start_mysql_join on #{arguments.first}", Chaos.call_cf_api(@lab, arguments.first, 'start_mysql_join'))
       when :start then record_action("monit start mariadb on #{arguments.first}", @lab.monit(arguments.first, 'start', 'mariadb'))
       end
     end

@@ -200,7 +200,7 @@ module Chaos
     end
 
     def recovery_method
-      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|start_mysql_join|--skip-drain}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
+      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|--skip-drain}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
       return 'never' unless @seconds
       new_epochs = epoch_history.drop(@initial_epochs.size).map(&:last)
       return "bootstrap: #{new_epochs.map { |p| p || 'manual' }.uniq.join(', ')}" if new_epochs.any?

@@ -48,7 +48,6 @@ module Chaos
       'deploy' => [2, :all, nil, 0],
       'scale' => [2, :all, %w[out in], 0],
       'errand' => [4, :one, %w[one two], 0],
-      'cf-api' => [5, :one, %w[stop_mysql start_mysql_join start_mysql_bootstrap start_mysql_single_node errand], 1..4],
       'maintenance' => [2, :one, %w[cluster member], 2..6],
       'ddl' => [6, :one, %w[create alter drop], 0],
       'bulk' => [5, :one, %w[insert update delete], 0],

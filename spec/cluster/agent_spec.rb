@@ -67,7 +67,7 @@ RSpec.describe 'the agent API', type: :cluster do
     page = wait('the browser to show Healthy') { Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: HEALTHY</title>') } }
     expect(page).to include('<th scope="row">mysql/2</th>', '<dd>3 of 3</dd>')
     pid = lab.mariadbd(0)
-    sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
+    sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/v1/stop")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])
 
     rows(2, 'SET GLOBAL wsrep_desync = ON')
@@ -106,63 +106,30 @@ RSpec.describe 'the agent API', type: :cluster do
   it 'explains how to start galera-start when it is not running' do
     lab.monit(1, 'stop', 'mariadb')
     wait('the agent to report mariadbd stopped') { http(1, '/').last.start_with?('stopped: ') }
-    expect(http(1, '/stop_mysql', method: 'POST')).to eq([500, 'galera-start is not running; see galera-start.log, and start it: monit start mariadb'])
+    expect(http(1, '/v1/stop', method: 'POST', body: { operation_id: SecureRandom.uuid }))
+      .to match([503, a_string_including('galera-start is not running; see galera-start.log, and start it: monit start mariadb')])
   ensure
     start_all([1])
     wait_healthy
   end
 
-  # Covers: D2
-  it 'lets a /stop_mysql fence expire when its client is gone, and reports the owner and how to end it' do
-    expect(http(2, '/stop_mysql', method: 'POST', limit: 60)).to eq([200, 'stop successful'])
-    expect(http(2, '/').last).to match(/\Afenced: fenced by a client of \/stop_mysql for at most \d\d s more/)
-    status = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', 'status').out.gsub(/\s+/, ' ')
-    expect(status).to include('Members are fenced by a client of /stop_mysql', 'galera-ctl bootstrap')
-    wait('the fence to expire', 60) { supervisor(2) && supervisor(2)['fence'].nil? }
+  # Covers: B7, D2
+  it 'restarts a member that an operation has stopped once its fence expires, and reports the owner until then' do
+    operation = { operation_id: SecureRandom.uuid }
+    fence = ->(lease_secs) { http(2, '/v1/fence', method: 'POST', body: { **operation, owner: 'a script', reason: 'a test', lease_secs: lease_secs }).first }
+    expect([fence.call(600), http(2, '/v1/stop', method: 'POST', body: operation).first]).to all(be_between(200, 202))
+    wait('the health check to name the owner') { http(2, '/').last.match?(/\Afenced: fenced by a script for at most \d+ s more/) }
+    expect(http(2, '/mysql_status').last).to eq('stopped')
+    wait('the seqno of the stopped member') { http(2, '/sequence_number').last.match?(/\A\d+\z/) }
+    expect(fence.call(1)).to be_between(200, 202)
     wait_healthy
+    expect(log(2)).to include('fence.expired')
+    expect([http(2, '/mysql_status'), http(2, '/sequence_number')]).to eq([[200, 'running'], [500, "can't determine sequence number when database is running"]])
   end
 
-  # Covers: D2
-  it 'releases the fenced members when a /stop_mysql request is refused' do
-    http(2, '/stop_mysql', method: 'POST', limit: 60)
-    lab.monit(1, 'stop', 'mariadb')
-    wait('the agent to report mariadbd stopped') { http(1, '/').last.start_with?('stopped: ') }
-    before = log(2).size
-    expect(http(1, '/stop_mysql', method: 'POST').first).to eq(500)
-    expect(wait('the fence of mysql/2 to end') { log(2)[before..][/fence\.(released|expired)/] }).to eq('fence.released')
-  ensure
-    start_all([1])
-    wait_healthy
-  end
-
-  # Covers: D2
-  it 'lets the errand take over at once from a client that stopped all members and disappeared' do
-    lab.members.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
-    expect(lab.members.map { |i| supervisor(i).dig('fence', 'owner') }).to all(eq('a client of /stop_mysql'))
-    taken_over = ->(i) { log(i).scan(/fence.released .*8000-000000000001/).size }
-    before = lab.members.map(&taken_over)
-    result = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', limit: 300)
-    expect([result.status, result.text]).to match([0, a_string_including('Recovered:')]), result.to_s
-    # The errand released every fence; none expired.
-    expect(lab.members.map(&taken_over)).to eq(before.map(&:succ))
-    wait_healthy
-  end
-
-  # Covers: B7
-  it 'releases the fence when a client disconnects while the member starts' do
-    releases = -> { log(2).scan(/fence.released .*8000-000000000001/).size }
-    before = releases.call
-    http(2, '/stop_mysql', method: 'POST', limit: 60)
-    expect(supervisor(2)['fence']).not_to be_nil
-    with_program_held([2], 'mariadbd', only: Failpoints::SERVER_START) do |held|
-      client = Thread.new { http(2, '/start_mysql_join', method: 'POST', limit: 90) }
-      wait('the member to start') { held.call.any? }
-      expect(lab.exec(2, 'pkill', '-x', 'curl')).to be_ok
-      client.join
-    end
-    wait_healthy
-    wait('the fence to be released') { supervisor(2)['fence'].nil? }
-    expect(releases.call).to eq(before + 1)
+  it "does not serve the routes with which Cloud Foundry's errands stop and start members" do
+    statuses = %w[stop_mysql start_mysql_bootstrap start_mysql_join start_mysql_single_node].map { |route| http(0, "/#{route}", method: 'POST').first }
+    expect(statuses).to all(eq(404))
   end
 
   it 'rejects invalid input with a clear error and changes nothing' do

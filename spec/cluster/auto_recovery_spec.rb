@@ -11,30 +11,6 @@ RSpec.describe 'automatic recovery', type: :cluster do
   before { wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('fence') } } }
   after { |example| reset_cluster unless example.exception }
 
-  it 'recovers while a Cloud Foundry client waits in /start_mysql_join without a primary component' do
-    first, *others = lab.members
-    write(first, 'before the last ones are killed')
-    expect(http(first, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200)
-    others.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
-    lab.kill_together(*others)
-    wait('their supervisors to exit') { others.none? { |i| supervisor(i) } }
-    remove_saved_views(others)
-    client = Thread.new { http(first, '/start_mysql_join', method: 'POST', limit: 90) }
-    start_all(others)
-    # Recovery must not wait for the client's fence, which would last for the whole request plus 45 seconds.
-    wait_healthy
-    expect(client.value).to eq([200, 'join cluster successful'])
-    expect_nothing_lost
-  end
-
-  it 'recovers while that client waits, although it has left the other members fenced' do
-    write(0, 'before all are stopped by /stop_mysql')
-    lab.members.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
-    expect(http(0, '/start_mysql_join', method: 'POST', limit: 90)).to eq([200, 'join cluster successful'])
-    wait_healthy
-    expect_nothing_lost
-  end
-
   describe 'by PC recovery, without a new epoch' do
     it 'recovers when all members are killed at once', :gate do
       before = epoch_history(0)

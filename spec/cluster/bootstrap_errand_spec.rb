@@ -280,28 +280,5 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       wait_healthy
       expect_nothing_lost
     end
-
-    it "can be replaced by the sequence of API calls that Cloud Foundry's bootstrap errand makes" do
-      write(0, 'before their errand')
-      total_outage
-      lab.members.each { |i| expect(http(i, '/stop_mysql', method: 'POST')).to eq([200, 'stop successful']) }
-      expect(lab.members.map { |i| http(i, '/mysql_status').last }).to eq(%w[stopped stopped stopped])
-      seqnos = lab.members.map { |i| http(i, '/sequence_number').last }
-      expect(seqnos).to all(match(/\A\d+\z/))
-      best = lab.members[seqnos.map(&:to_i).each_with_index.max.last]
-      expect(http(best, '/start_mysql_bootstrap?sst=true', method: 'POST', limit: 60)).to eq([200, 'cluster bootstrap successful'])
-      (lab.members - [best]).each { |i| expect(http(i, '/start_mysql_join?sst=true', method: 'POST', limit: 60)).to eq([200, 'join cluster successful']) }
-      expect(lab.members.map { |i| http(i, '/mysql_status').last }).to eq(%w[running running running])
-      wait_healthy
-      expect_nothing_lost
-    end
-
-    it 'refuses those API calls when a bootstrap has no proof' do
-      refused = http(1, '/start_mysql_bootstrap', method: 'POST')
-      expect(refused).to match([500, a_string_including('a primary component exists')])
-      expect(http(1, '/start_mysql_single_node', method: 'POST')).to match([500, a_string_including('second cluster')])
-      expect(http(1, '/sequence_number')).to eq([500, "can't determine sequence number when database is running"])
-      wait_healthy
-    end
   end
 end

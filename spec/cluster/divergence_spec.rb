@@ -202,10 +202,6 @@ RSpec.describe 'members with diverged data', type: :cluster do
     open_group_port(2)
     lab.start(2, await: false)
     expect_refused(/AheadOfCluster: .*its last \d+ transactions/, times: 1)
-    # A client of Cloud Foundry's API gets the refusal at once.
-    expect(http(2, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200)
-    expect(http(2, '/start_mysql_join', method: 'POST', limit: 20)).to match([500, a_string_including('AheadOfCluster')])
-    wait('the fence to be released') { supervisor(2)['fence'].nil? }
     expect(ctl(2, 'rejoin', '--abandon-data', '--delete')).to be_ok
     wait_healthy
     expect_nothing_lost

@@ -126,13 +126,6 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     expect(ctl(vetoed, 'events').text).to include('incident report saved in', 'Refused by a pre-bootstrap hook')
   end
 
-  it "runs the pre-bootstrap hook for a bootstrap through Cloud Foundry's API too" do
-    wait('/stop_mysql to succeed on all members') { lab.instances.all? { |i| http(i, '/stop_mysql', method: 'POST').first == 200 } }
-    best = lab.instances.max_by { |i| http(i, '/sequence_number').last.to_i }
-    expect(http(best, '/start_mysql_bootstrap', method: 'POST', limit: 60)).to match([500, /Refused by a pre-bootstrap hook.*not today/])
-    expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
-  end
-
   # Covers: S20
   it 'kills a hook at its timeout and refuses the bootstrap' do
     hook('pre-bootstrap', 'sleep 77')
@@ -185,13 +178,5 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     expect(events).to include('crash' => %w[mysql/1 mysql/2], 'no quorum' => include('mysql/0'))
     lanes = File.read(lab.vm(0).path("#{report['directory']}/timeline.html")).split('<text class="name"').drop(1)
     expect(lanes.map { |lane| lane.scan(/<g class="band (\w+)"/).flatten.values_at(0, -1) }).to eq([%w[primary primary], %w[unknown primary], %w[unknown primary]])
-  end
-
-  it "runs the post-bootstrap hook after a bootstrap through Cloud Foundry's API" do
-    lab.instances.each { |i| lab.exec(i, 'rm', '-f', "#{hooks}/after") }
-    lab.instances.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
-    best = lab.instances.max_by { |i| http(i, '/sequence_number').last.to_i }
-    expect(http(best, '/start_mysql_bootstrap', method: 'POST', limit: 120).first).to eq(200)
-    wait('the post-bootstrap hook to run') { lab.exec(best, 'cat', "#{hooks}/after").out.include?('cluster bootstrap successful') }
   end
 end

@@ -28,14 +28,6 @@ RSpec.describe 'a single-member cluster', type: :cluster do
     expect_nothing_lost
   end
 
-  it "is stopped and started through Cloud Foundry's single-node routes" do
-    wait('automatic recovery to release its fence') { supervisor(0)&.values_at('phase', 'fence') == ['serving', nil] }
-    expect(http(0, '/stop_mysql', method: 'POST', limit: 60)).to eq([200, 'stop successful'])
-    expect(http(0, '/start_mysql_single_node', method: 'POST', limit: 60)).to eq([200, 'single node start successful'])
-    wait_healthy
-    expect_nothing_lost
-  end
-
   it 'recovers automatically from a crash, because its saved view has one member' do
     lab.kill(0)
     wait_healthy

@@ -615,29 +615,6 @@ paths:
         "200": {description: The seqno, content: {text/plain: {schema: {type: string, pattern: "^[0-9]+$"}}}}
         "401": *unauthorized
         "500": *failed
-  /stop_mysql:
-    post:
-      summary: Fence the member and stop mariadbd (Cloud Foundry compatibility)
-      description: Blocks until mariadbd has stopped. The fence expires 45 s after the client's last request. A join of another member does not extend it.
-      responses: &blocking_responses
-        "200": {description: The operation has finished, content: {text/plain: {schema: {type: string}}}}
-        "401": *unauthorized
-        "500": *failed
-  /start_mysql_bootstrap:
-    post:
-      summary: Bootstrap the cluster from this member's position (Cloud Foundry compatibility)
-      description: Refused without a proof that no commits would be lost. Blocks until the member is Synced.
-      responses: *blocking_responses
-  /start_mysql_join:
-    post:
-      summary: Start mariadbd and join the cluster (Cloud Foundry compatibility)
-      description: Blocks until the member is Synced.
-      responses: *blocking_responses
-  /start_mysql_single_node:
-    post:
-      summary: Start a single-member cluster (Cloud Foundry compatibility)
-      description: Refused if the deployment has more than one member. Blocks until the member is Synced.
-      responses: *blocking_responses
 components:
   securitySchemes:
     basic: {type: http, scheme: basic}

@@ -9,10 +9,10 @@
 //! - `causal_read`, `eviction`: the proxies' catch-up check, and the eviction of a peer's crashed server.
 //! - `metrics`, `dashboard`, `incident_report`, `relay`: read-only endpoints.
 //! - `data_check`: checksums and results for `galera-ctl check-data`.
-//! - `cf_compat`: routes compatible with Cloud Foundry's galera-agent.
+//! - `cf_status`: the status routes of Cloud Foundry's galera-agent.
 
 mod causal_read;
-mod cf_compat;
+mod cf_status;
 mod client_drain;
 mod cluster_poller;
 pub mod config;

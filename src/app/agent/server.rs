@@ -49,7 +49,7 @@ use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, lates
 use super::config::AgentConfig;
 use super::maintenance::{self, MaintenanceManager};
 use super::serving_peer_monitors::{BetterPeerMonitor, ServingPeerMonitor};
-use super::{cf_compat, dashboard, data_check, eviction, incident_report, metrics, relay};
+use super::{cf_status, dashboard, data_check, eviction, incident_report, metrics, relay};
 use crate::http::auth::require_auth;
 use crate::http::connections::{ConnectionAuth, serve_connections};
 use crate::http::credentials::BasicAuthCredentials;
@@ -139,7 +139,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
     let open = Router::new()
         .route(routes::HEALTH, get(handle_health))
         .route("/galera_status", get(handle_health))
-        .route("/api/v1/status", get(cf_compat::handle_status));
+        .route("/api/v1/status", get(cf_status::handle_status));
     let protected = Router::new()
         .route(routes::OBSERVATION, get(handle_observation))
         .route(routes::RELAY, get(relay::handle_relay))
@@ -159,19 +159,12 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(routes::CLOSE_SESSIONS, post(client_drain::handle_close_idle_connections))
         .route(routes::MAINTENANCE, get(maintenance::handle_get_maintenance).post(maintenance::handle_set_maintenance))
         .route(routes::MAINTENANCE_OVERRIDE, post(maintenance::handle_maintenance_override))
-        .route("/mysql_status", get(cf_compat::handle_mysql_status))
-        .route("/sequence_number", get(cf_compat::handle_sequence_number))
+        .route("/mysql_status", get(cf_status::handle_mysql_status))
+        .route("/sequence_number", get(cf_status::handle_sequence_number))
         .route(routes::STATUS_PAGE, get(dashboard::handle_dashboard))
         .merge(metrics::routes())
         .layer(from_fn(enforce_request_timeout));
-    // Cloud Foundry clients expect these routes to block until the work is done. Each has its own timeout.
-    let slow = Router::new()
-        .route("/stop_mysql", post(cf_compat::handle_stop_mysql))
-        .route("/start_mysql_bootstrap", post(cf_compat::handle_start_bootstrap))
-        .route("/start_mysql_join", post(cf_compat::handle_start_join))
-        .route("/start_mysql_single_node", post(cf_compat::handle_start_single_node));
     let guarded = protected
-        .merge(slow)
         .merge(incident_report::routes())
         .merge(data_check::routes())
         .layer(from_fn_with_state(Arc::clone(&agent), require_credentials));

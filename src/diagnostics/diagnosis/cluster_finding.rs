@@ -4,7 +4,6 @@ use std::fmt;
 
 use protocol::format::format_names;
 use protocol::rules::bootstrap::HistoryDivergence;
-use protocol::types::fence::CF_COMPAT_OWNER;
 
 use super::codes::ClusterCode;
 use super::data_difference_rules::MemberDifferences;
@@ -34,11 +33,7 @@ pub enum ClusterFinding {
     },
     BootstrapInProgress(String),
     /// Members are fenced by a recovery operation in progress.
-    RecoveryInProgressFenced {
-        /// True if all fences were set through the Cloud Foundry compatibility API. Such fences expire shortly after
-        /// the client's last request.
-        by_cf_client: bool,
-    },
+    RecoveryInProgressFenced,
     /// No member is primary yet, and the listed members are starting or recovering their position.
     RecoveryInProgressStarting(Vec<String>),
     /// A primary component exists, but none of its members (listed) accepts client queries.
@@ -204,7 +199,7 @@ impl ClusterFinding {
             ClusterFinding::MembersDiffer(_) => ClusterCode::MembersDiffer,
             ClusterFinding::Healthy { .. } => ClusterCode::Healthy,
             ClusterFinding::BootstrapInProgress(_) => ClusterCode::BootstrapInProgress,
-            ClusterFinding::RecoveryInProgressFenced { .. }
+            ClusterFinding::RecoveryInProgressFenced
             | ClusterFinding::RecoveryInProgressStarting(_)
             | ClusterFinding::RecoveryInProgressStopping(_) => ClusterCode::RecoveryInProgress,
             ClusterFinding::PrimaryNoUsableMember(_) => ClusterCode::PrimaryNoUsableMember,
@@ -262,14 +257,7 @@ impl fmt::Display for ClusterFinding {
                 write!(f, "all {member_count} members are Synced in one primary component")
             }
             ClusterFinding::BootstrapInProgress(member) => write!(f, "{member} is being bootstrapped"),
-            ClusterFinding::RecoveryInProgressFenced { by_cf_client: false } => {
-                f.write_str("members are fenced by an operation in progress")
-            }
-            ClusterFinding::RecoveryInProgressFenced { by_cf_client: true } => write!(
-                f,
-                "members are fenced by {CF_COMPAT_OWNER}; the fences expire seconds after its last request, or at \
-                 once if you run `galera-ctl bootstrap`"
-            ),
+            ClusterFinding::RecoveryInProgressFenced => f.write_str("members are fenced by an operation in progress"),
             ClusterFinding::RecoveryInProgressStarting(members) => {
                 write!(f, "no member is primary yet; starting: {}", format_names(members))
             }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use galera::wsrep::WsrepLocalState;
 use protocol::rules::primary_component::PrimaryComponents;
-use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
@@ -207,15 +206,11 @@ fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<ClusterRuleM
     let fenced = snapshot.observations.iter().filter_map(|o| Some((o, o.supervisor.status()?.fence.as_ref()?)));
     let longest = fenced.clone().map(|(_, fence)| fence.ttl_secs).max();
     if let Some(longest) = longest {
-        let by_cf_client = fenced.clone().all(|(_, fence)| fence.operation_id == CF_COMPAT_OPERATION_ID);
         let fences =
             fenced.map(|(o, fence)| ClusterEvidence::FencedMember(o.member.name.clone(), fence.clone())).collect();
         let defaults = advice::default_advice(ClusterCode::RecoveryInProgress);
         let advice = OperatorAdvice { automatic_action: AutomaticAction::FencesExpire(longest), ..defaults };
-        return Some(
-            ClusterRuleMatch::new(ClusterFinding::RecoveryInProgressFenced { by_cf_client }, fences)
-                .with_advice(advice),
-        );
+        return Some(ClusterRuleMatch::new(ClusterFinding::RecoveryInProgressFenced, fences).with_advice(advice));
     }
     snapshot.has_no_primary().then_some(())?;
     let is_starting = |o: &Observation| {

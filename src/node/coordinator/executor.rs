@@ -100,8 +100,7 @@ impl CoordinatorRuntime {
                 }
             }
             CoordinatorCommand::Fence(i) => {
-                let run_by_operator = matches!(coordinator.mode(), CoordinatorMode::Operator { .. });
-                return Ok(FenceClient { run_by_operator, ..self.fence_client(attempt()?) }.fence_member(member(i)?));
+                return Ok(self.fence_client(attempt()?).fence_member(member(i)?));
             }
             CoordinatorCommand::RenewFences => {
                 self.fence_client(attempt()?).renew_fences(&self.members_at_indexes(attempt()?.fenced_members()))?
@@ -133,12 +132,7 @@ impl CoordinatorRuntime {
     }
 
     pub(super) fn fence_client(&self, attempt: &BootstrapAttempt) -> FenceClient<'_> {
-        FenceClient {
-            client: &self.client,
-            operation_id: attempt.operation_id(),
-            owner: &self.owner,
-            run_by_operator: false,
-        }
+        FenceClient { client: &self.client, operation_id: attempt.operation_id(), owner: &self.owner }
     }
 
     /// Returns the members at the given indexes of the configured member list.

@@ -95,14 +95,8 @@ impl CoordinatorRuntime {
                  galera-start.log on the members for the cause. It is safe to run the bootstrap again.",
                 self.retry_cause_message(&cause)
             )),
-            CoordinatorOutcome::ExternalRequestRefused(message) => BootstrapExitReport::refused(message),
-            CoordinatorOutcome::Attempted(attempt)
-            | CoordinatorOutcome::ExternalRequestSent { failure: Some(attempt), .. } => {
-                self.attempt_report(coordinator, &attempt)
-            }
-            CoordinatorOutcome::ExternalRequestSent { failure: None, .. } | CoordinatorOutcome::JoinersAwaited => {
-                BootstrapExitReport::done("Done.")
-            }
+            CoordinatorOutcome::Attempted(attempt) => self.attempt_report(coordinator, &attempt),
+            CoordinatorOutcome::JoinersAwaited => BootstrapExitReport::done("Done."),
         }
     }
 

@@ -6,7 +6,6 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, FenceBody, FencedOperationOutcomeBody, UnfenceBody};
 use protocol::coordinator::{CommandResult, FENCE_LEASE, fencing_coordinator};
 use protocol::types::cluster_topology::Member;
-use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::observation::PeerStatus;
 
 use super::BootstrapExitReport;
@@ -16,9 +15,6 @@ pub(super) struct FenceClient<'a> {
     pub(super) client: &'a AgentClient,
     pub(super) operation_id: Uuid,
     pub(super) owner: &'a str,
-    /// Whether an operator started the operation. If so, it takes over a fence left by a client of the Cloud Foundry
-    /// bootstrap API, which may have died halfway.
-    pub(super) run_by_operator: bool,
 }
 
 impl FenceClient<'_> {
@@ -26,27 +22,10 @@ impl FenceClient<'_> {
     pub(super) fn fence_member(&self, member: &Member) -> CommandResult {
         let Err(refused) = self.request_fence(member, false) else { return CommandResult::Done };
         let peers = self.client.poll_members(&[member]);
-        let fence_of = |operation_id| {
-            peers
-                .first()
-                .and_then(PeerStatus::supervisor_status)?
-                .fence
-                .as_ref()
-                .filter(|fence| fence.operation_id == operation_id)
-        };
+        let fence = peers.first().and_then(PeerStatus::supervisor_status).and_then(|status| status.fence.as_ref());
         // The fence was granted, and only the reply was lost.
-        if fence_of(self.operation_id).is_some() {
+        if fence.is_some_and(|fence| fence.operation_id == self.operation_id) {
             return CommandResult::Done;
-        }
-        // Taking over is safe: the next poll shows whatever that client started, and its operation ID can start nothing
-        // more.
-        if self.run_by_operator && fence_of(CF_COMPAT_OPERATION_ID).is_some() {
-            let body = UnfenceBody { operation_id: CF_COMPAT_OPERATION_ID, outcome: None };
-            if self.client.send_command(member, routes::UNFENCE, &body).is_ok()
-                && self.request_fence(member, false).is_ok()
-            {
-                return CommandResult::Done;
-            }
         }
         peers
             .first()

@@ -74,7 +74,7 @@ pub fn bootstrap_from_backup(
         progress: ProgressReporter::for_errand(log_dir, me),
         owner: format!("the restore on {me}"),
         journal: None,
-        ..CoordinatorRuntime::recording_incidents(config, recorder)
+        ..CoordinatorRuntime::for_member(config, recorder)
     };
     // Retry a refusal for a while: one missed poll must not waste hours of restore work.
     let since = Instant::now();
@@ -98,12 +98,7 @@ pub fn bootstrap_from_backup(
         .filter(|peer| observation_if_supervisor_responds(peer).is_some())
         .map(|peer| &peer.member)
         .collect();
-    let fencer = FenceClient {
-        client: &runtime.client,
-        operation_id: random_uuid()?,
-        owner: &runtime.owner,
-        run_by_operator: true,
-    };
+    let fencer = FenceClient { client: &runtime.client, operation_id: random_uuid()?, owner: &runtime.owner };
     let installed = runtime.fence_and_stop_all(&fencer, &members, me, consent).and_then(|stopped| {
         install_restored_data(config, &fencer, &stopped, staged)?;
         // Verify the position: the forced bootstrap that follows would accept whatever data this member has.

@@ -1,5 +1,5 @@
 //! The runtime for [`protocol::coordinator`]: executes the coordinator's commands on real members, for the bootstrap
-//! errand, a restore, automatic recovery and Cloud Foundry's bootstrap route. It makes no decisions.
+//! errand, a restore and automatic recovery. It makes no decisions.
 //!
 //! - `executor` runs the commands, and `fence` sends the fence requests.
 //! - `incident_report_and_hooks` saves the incident report and runs the operator's hooks.
@@ -20,13 +20,11 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::{BootstrapConfig, BootstrapTimeouts, MemberConfig, OperatorHooksConfig};
 use host::journal::Journal;
-use host::operator_hooks::OperatorHookKind;
 use host::random::random_uuid;
-use protocol::coordinator::{BootstrapAttempt, Coordinator, CoordinatorMode, CoordinatorOutcome};
+use protocol::coordinator::{BootstrapAttempt, Coordinator, CoordinatorMode};
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::bootstrap::{BootstrapProof, ForcedBootstrap};
+use protocol::rules::bootstrap::ForcedBootstrap;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
-use protocol::types::fence::CF_COMPAT_OWNER;
 use protocol::types::observation::PeerStatus;
 
 pub use self::executor::check_write_replicates;
@@ -125,41 +123,12 @@ pub fn run_auto_bootstrap(
     let to_fence: Vec<usize> = indexed.filter(|(_, member)| reachable.contains(member)).map(|(i, _)| i).collect();
     let attempt = BootstrapAttempt::new(random_uuid()?, None, &to_fence);
     let attempt = if is_retry { attempt.without_joint_bootstrap() } else { attempt };
-    CoordinatorRuntime::recording_incidents(config, recorder)
-        .run_and_report(&mut Coordinator::for_single_attempt(attempt))
+    CoordinatorRuntime::for_member(config, recorder).run_and_report(&mut Coordinator::for_single_attempt(attempt))
 }
 
 /// Returns the owner name for the fences of an automatic bootstrap by `member`.
 pub(crate) fn auto_bootstrap_fence_owner(member: &str) -> String {
     format!("automatic recovery by {member}")
-}
-
-/// Runs the `pre-bootstrap` hooks and sends the bootstrap commands for Cloud Foundry's errand, which has fenced the
-/// members and chosen the local one.
-///
-/// Returns the proof, which may name another member at the same position, and whether all commands were accepted.
-/// Fails with a message for the client if nothing was sent.
-pub fn run_external_bootstrap(config: &MemberConfig) -> Result<(BootstrapProof, Result<(), String>), String> {
-    let mut runtime =
-        CoordinatorRuntime { owner: CF_COMPAT_OWNER.to_owned(), ..CoordinatorRuntime::for_member(config) };
-    let mut coordinator = Coordinator::new(CoordinatorMode::ExternalClient { member: config.instance.clone() }, None);
-    match runtime.run(&mut coordinator).map_err(|e| format!("{e:#}"))? {
-        CoordinatorOutcome::ExternalRequestSent { proof, failure } => {
-            Ok((*proof, failure.map_or(Ok(()), |failure| Err(runtime.attempt_report(&coordinator, &failure).message))))
-        }
-        outcome => Err(runtime.exit_report(&coordinator, outcome).message),
-    }
-}
-
-/// Runs the `post-bootstrap` or `on-failed` hooks in the background, for a bootstrap that an external client
-/// coordinated.
-pub fn spawn_result_hooks(config: &MemberConfig, proof: &BootstrapProof, outcome: &Result<String, String>) {
-    let mut runtime =
-        CoordinatorRuntime { owner: CF_COMPAT_OWNER.to_owned(), ..CoordinatorRuntime::for_member(config) };
-    match outcome {
-        Ok(result) => runtime.run_result_hooks(OperatorHookKind::PostBootstrap, Some(proof), Some(result)),
-        Err(reason) => runtime.run_result_hooks(OperatorHookKind::OnFailed, None, Some(reason)),
-    }
 }
 
 /// Returns `preferred`, which is on the member's persistent disk, or a directory under `log_dir` if the VM has no such
@@ -170,22 +139,14 @@ fn choose_incidents_dir(preferred: PathBuf, log_dir: &std::path::Path) -> PathBu
 }
 
 impl CoordinatorRuntime {
-    fn recording_incidents(config: &MemberConfig, recorder: &'static dyn IncidentRecorder) -> CoordinatorRuntime {
-        let dir = config.paths.state_dir.join("incidents");
-        CoordinatorRuntime {
-            incident_sink: Some(IncidentDirAndRecorder { dir, recorder }),
-            ..CoordinatorRuntime::for_member(config)
-        }
-    }
-
-    fn for_member(config: &MemberConfig) -> CoordinatorRuntime {
+    fn for_member(config: &MemberConfig, recorder: &'static dyn IncidentRecorder) -> CoordinatorRuntime {
         CoordinatorRuntime {
             client: AgentClient::from_config(config),
             progress: ProgressReporter::log_only(),
             owner: auto_bootstrap_fence_owner(&config.instance),
             cluster: config.cluster.clone(),
             timeouts: config.timeouts.for_bootstrap(),
-            incident_sink: None,
+            incident_sink: Some(IncidentDirAndRecorder { dir: config.paths.state_dir.join("incidents"), recorder }),
             pending_report: None,
             hooks: config.hooks.clone(),
             latest_peers: Vec::new(),

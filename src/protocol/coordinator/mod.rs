@@ -1,8 +1,8 @@
 //! The coordinator: a pure state machine that takes a cluster without a primary component through a bootstrap.
 //!
 //! The caller executes [`Coordinator::next_command`] and passes the result to [`Coordinator::on_result`], until a
-//! [`CoordinatorOutcome`] is reached. The bootstrap errand, a restore, automatic recovery, Cloud Foundry's bootstrap
-//! route and the model checker all drive this machine, each in its own [`CoordinatorMode`].
+//! [`CoordinatorOutcome`] is reached. The bootstrap errand, a restore, automatic recovery and the model checker all
+//! drive this machine, each in its own [`CoordinatorMode`].
 //!
 //! | Step | Action | Next |
 //! |---|---|---|
@@ -23,7 +23,6 @@
 //! - **An operator's consent to lose data ends once a primary component has existed** ([`ForcedBootstrapExpiry`]).
 
 mod attempt;
-mod cf_bootstrap_request;
 mod outcome;
 mod retry_loop;
 #[cfg(test)]
@@ -80,9 +79,6 @@ pub enum CoordinatorMode {
     /// A supervisor's automatic recovery. Makes one attempt, because the supervisor's next poll determines which member
     /// should bootstrap then.
     Automatic,
-    /// Cloud Foundry's bootstrap errand, which has fenced and stopped the members itself and has chosen the named
-    /// member. The run ends when the bootstrap command has been sent.
-    ExternalClient { member: String },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -92,8 +88,6 @@ enum CoordinatorStep {
     AwaitJoiners { tracker: JoinTracker, to_poll: Vec<usize> },
     GrantOverrides { members: Vec<usize>, reason: String, to_fence: Vec<usize> },
     Attempt { attempt: Box<BootstrapAttempt>, started_at: Duration },
-    CheckExternalRequest { hooks_have_run: bool },
-    RunExternalHooks(Box<BootstrapProof>),
     Finished(CoordinatorOutcome),
 }
 
@@ -190,10 +184,6 @@ impl Coordinator {
     /// Creates a coordinator that starts by polling the members. `force` is an operator's choice of member, which
     /// replaces a proof.
     pub fn new(mode: CoordinatorMode, force: Option<ForcedBootstrap>) -> Coordinator {
-        let step = match mode {
-            CoordinatorMode::ExternalClient { .. } => CoordinatorStep::CheckExternalRequest { hooks_have_run: false },
-            _ => CoordinatorStep::Poll(PollReason::Start),
-        };
         Coordinator {
             mode,
             force,
@@ -201,7 +191,7 @@ impl Coordinator {
             failures: None,
             waiting_since: Duration::ZERO,
             recovery_progress: 0,
-            step,
+            step: CoordinatorStep::Poll(PollReason::Start),
         }
     }
 
@@ -260,9 +250,7 @@ impl Coordinator {
     /// Returns the next command to execute, or `Err` with the outcome once the run has finished.
     pub fn next_command(&self) -> Result<CoordinatorCommand<'_>, &CoordinatorOutcome> {
         Ok(match &self.step {
-            CoordinatorStep::Poll(_) | CoordinatorStep::Follow(_) | CoordinatorStep::CheckExternalRequest { .. } => {
-                CoordinatorCommand::Poll(PollTargets::All)
-            }
+            CoordinatorStep::Poll(_) | CoordinatorStep::Follow(_) => CoordinatorCommand::Poll(PollTargets::All),
             CoordinatorStep::AwaitJoiners { to_poll, .. } => {
                 CoordinatorCommand::Poll(PollTargets::Members(to_poll.clone()))
             }
@@ -272,7 +260,6 @@ impl Coordinator {
             CoordinatorStep::Attempt { attempt, .. } => attempt.next_command().unwrap_or_else(|outcome| {
                 CoordinatorCommand::Unfence(Some(outcome).filter(|outcome| self.is_result_for_followers(outcome)))
             }),
-            CoordinatorStep::RunExternalHooks(proof) => CoordinatorCommand::RunPreBootstrap(proof),
             CoordinatorStep::Finished(outcome) => return Err(outcome),
         })
     }
@@ -299,14 +286,6 @@ impl Coordinator {
             (CoordinatorStep::Attempt { attempt, started_at }, result) => {
                 self.advance_attempt(attempt, started_at, result, context, &mut events)
             }
-            (CoordinatorStep::CheckExternalRequest { hooks_have_run }, CommandResult::Polled(peers)) => {
-                self.on_external_request_poll(hooks_have_run, &peers, context)
-            }
-            (CoordinatorStep::RunExternalHooks(_), CommandResult::Refused(veto)) => {
-                CoordinatorStep::Finished(CoordinatorOutcome::ExternalRequestRefused(veto))
-            }
-            // The hooks may have run for a long time, so poll again for a current proof.
-            (CoordinatorStep::RunExternalHooks(_), _) => CoordinatorStep::CheckExternalRequest { hooks_have_run: true },
             (step, _) => step,
         };
         self.step = self.prefer_last_failure(next);
@@ -332,19 +311,11 @@ impl Coordinator {
             self.force_expiry.update_and_get_valid_force(force.clone(), peers);
         }
         let was_aborting = attempt.joint_abort_reason().is_some();
-        let proof = attempt.pending_proof().cloned();
         attempt
             .on_result(result, &CoordinatorContext { now: context.now.saturating_sub(started_at), ..context.clone() });
         if let Some(reason) = attempt.joint_abort_reason().filter(|_| !was_aborting) {
             events.push(CoordinatorEvent::JointBootstrapAborted(reason.clone()));
         }
-        match (&self.mode, proof, attempt.pending_proof()) {
-            // The client keeps the fences, and waits for the members itself.
-            (CoordinatorMode::ExternalClient { .. }, Some(proof), None) => {
-                let failure = attempt.next_command().err().cloned();
-                CoordinatorStep::Finished(CoordinatorOutcome::ExternalRequestSent { proof: Box::new(proof), failure })
-            }
-            _ => CoordinatorStep::Attempt { attempt, started_at },
-        }
+        CoordinatorStep::Attempt { attempt, started_at }
     }
 }

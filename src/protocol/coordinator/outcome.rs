@@ -33,10 +33,6 @@ pub enum CoordinatorOutcome {
     AttemptsExhausted(RetryCause),
     /// A run in [`super::CoordinatorMode::AwaitJoiners`] has finished waiting for the joining members.
     JoinersAwaited,
-    /// An external client's request was refused with this message. Nothing was changed.
-    ExternalRequestRefused(String),
-    /// The commands for an external client's bootstrap were sent, up to the first `failure`.
-    ExternalRequestSent { proof: Box<BootstrapProof>, failure: Option<AttemptOutcome> },
 }
 
 /// A failure that counts as one of a run's attempts, after which the run starts again with a poll.

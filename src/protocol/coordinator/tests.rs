@@ -7,7 +7,7 @@ use super::attempt::tests::{context_at, fenced_peer};
 use super::*;
 use crate::fixtures::*;
 use crate::rules::bootstrap::BootstrapRefused;
-use crate::types::fence::{CF_COMPAT_OPERATION_ID, OperationOutcome};
+use crate::types::fence::OperationOutcome;
 use crate::types::observation::{Observation, SupervisorPhase, SupervisorPollResult};
 
 const ERRAND: CoordinatorMode = CoordinatorMode::Operator { during_maintenance: false };
@@ -270,65 +270,6 @@ fn retry_does_not_reuse_a_force_after_the_attempt_saw_a_primary_component() {
     let mut restarted = Run { coordinator: run.coordinator.restarted(), ..Run::new(ERRAND, None) };
     assert_eq!([run.poll(&one_missing()), restarted.poll(&one_missing())], ["NoProof"; 2]);
     assert_eq!(run.events, [CoordinatorEvent::ForceExpired]);
-}
-
-fn external_run(member: &str) -> Run {
-    Run::new(CoordinatorMode::ExternalClient { member: member.into() }, None)
-}
-
-/// Returns members that Cloud Foundry's errand has stopped, of which `mysql/2` is behind.
-fn stopped_by_external_client(change: fn(Observation) -> Observation) -> Vec<PeerStatus> {
-    (0..).zip([9, 9, 8]).map(|(n, at)| fenced_peer(CF_COMPAT_OPERATION_ID, change(down_member(n, at)))).collect()
-}
-
-#[test]
-fn external_request_needs_a_proof_under_its_own_fences() {
-    let rows = [
-        ("mysql/1", stopped_by_external_client(|o| o), "RunPreBootstrap"),
-        ("mysql/2", stopped_by_external_client(|o| o), "ExternalRequestRefused"),
-        ("mysql/1", stopped_by_external_client(Observation::in_maintenance), "ExternalRequestRefused"),
-        ("mysql/1", fenced_by_other(), "ExternalRequestRefused"),
-        ("mysql/1", all_down(), "ExternalRequestRefused"),
-    ];
-    check_all_rows(rows, |(member, peers, expected)| assert_eq!(external_run(member).poll(&peers), expected));
-}
-
-#[test]
-fn external_request_is_checked_again_after_the_hooks() {
-    let stopped = stopped_by_external_client(|o| o);
-    let rows = [
-        (CommandResult::Done, &stopped, "Send"),
-        (CommandResult::Done, &one_missing(), "ExternalRequestRefused"),
-        (CommandResult::Refused("veto".into()), &stopped, "ExternalRequestRefused"),
-    ];
-    check_all_rows(rows, |(hooks, peers, expected)| {
-        let mut run = external_run("mysql/0");
-        run.poll(&stopped);
-        run.feed(hooks);
-        assert_eq!(run.poll(peers), expected);
-    });
-}
-
-#[test]
-fn external_bootstrap_ends_with_its_last_command_and_keeps_the_fences() {
-    for last_result in [CommandResult::Done, CommandResult::Refused("lost".into())] {
-        let (mut run, stopped) = (external_run("mysql/0"), stopped_by_external_client(|o| o));
-        run.poll(&stopped);
-        run.feed(CommandResult::Done);
-        run.poll(&stopped);
-        let Ok(CoordinatorCommand::Send(_, MemberCommand::RecordIntent(intent))) = run.coordinator.next_command()
-        else {
-            panic!("{:?}", run.coordinator)
-        };
-        let persisted = members(|n| down_member(n, 9).with(|o| o.member_state.record_bootstrap_intent(intent.clone())));
-        assert_eq!([run.feed(CommandResult::Done), run.feed(CommandResult::Done)], ["Send", "Poll"]);
-        assert_eq!(run.poll(&persisted), "Send");
-        run.feed(last_result.clone());
-        let Err(CoordinatorOutcome::ExternalRequestSent { failure, .. }) = run.coordinator.next_command() else {
-            panic!("{:?}", run.coordinator)
-        };
-        assert_eq!(failure.is_none(), last_result == CommandResult::Done);
-    }
 }
 
 #[test]

@@ -24,13 +24,6 @@ use super::joint_bootstrap_plan::JointBootstrap;
 /// The longest lifetime that can be requested for a fence.
 pub const MAX_FENCE_SECS: u64 = 3600;
 
-/// The fixed operation ID for requests to the routes that emulate Cloud Foundry's galera-agent, whose clients send
-/// none. The same on all members.
-pub const CF_COMPAT_OPERATION_ID: Uuid = Uuid::from_u128(0x6d61_7269_6164_4220_8000_0000_0000_0001);
-/// The fence owner shown for the Cloud Foundry compatibility routes. That fence expires a few seconds after the
-/// client's last request.
-pub const CF_COMPAT_OWNER: &str = "a client of /stop_mysql";
-
 /// A time-limited lock on a member. While it lasts, the supervisor starts `mariadbd` only at the request of the
 /// operation that owns it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -21,10 +21,12 @@ use protocol::rules::primary_origin::{bosh_identities_in_own_component, determin
 use protocol::rules::start_decision::decide_start;
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
-use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::maintenance::{MaintenanceRecords, MaintenanceScope};
 use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, verify_identity};
 use serde_json::Value;
+
+/// The operation ID of the fences in the seeds.
+const FENCE_OPERATION_ID: galera::uuid::Uuid = galera::uuid::Uuid::from_u128(0x6d61_7269_6164_4220_8000_0000_0000_0001);
 
 /// Returns a topology with `count` members and no arbitrators.
 pub fn topology(count: usize) -> ClusterTopology {
@@ -83,7 +85,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
         members_ready_for_pc_recovery(peers),
         decide_arbitrator_action(cluster, peers, None).to_string(),
     );
-    for fence in [FenceCheck::RequireFencedBy(CF_COMPAT_OPERATION_ID)] {
+    for fence in [FenceCheck::RequireFencedBy(FENCE_OPERATION_ID)] {
         let evidence = BootstrapEvidence::new(cluster, peers, fence);
         match find_automatic_proof(&evidence) {
             Ok(proof) => drop(proof.to_string()),

@@ -3,7 +3,6 @@
 use galera::log_markers::log_markers_of_last_run;
 use protocol::state::StateIntegrity;
 use protocol::types::cluster_topology::Member;
-use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::observation::{PeerPortProbes, StartMode, SupervisedServerStatus, SupervisorPollResult};
 
 use super::*;
@@ -83,18 +82,11 @@ fn only_progressing_recovery_is_reported_as_in_progress() {
         }))
     };
     let joined = primary_member(2, 9, &[2]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined);
-    let fenced =
-        |operation_id| two_down_and(down_member(2, 9).fenced().with(|o| o.set_fence_operation_id(operation_id)));
     assert_cluster_findings([
         (bootstrapped(joined, 5), BootstrapInProgress("mysql/2".into()), "primary but not Synced yet"),
         (bootstrapped(running(2, 9), 599), BootstrapInProgress("mysql/2".into()), "InnoDB recovery can take this long"),
         (bootstrapped(running(2, 9), 600), Unknown, "the bootstrap has exceeded its time limit"),
-        (fenced(OPERATION_ID), RecoveryInProgressFenced { by_cf_client: false }, "fenced by the coordinator"),
-        (
-            fenced(CF_COMPAT_OPERATION_ID),
-            RecoveryInProgressFenced { by_cf_client: true },
-            "fenced through the Cloud Foundry compatibility API",
-        ),
+        (two_down_and(down_member(2, 9).fenced()), RecoveryInProgressFenced, "fenced by the coordinator"),
         (started(StartMode::PcRecovery), RecoveryInProgressStarting(member_names(&[2])), "PC recovery in progress"),
         (started(StartMode::Join), Unknown, "no primary component to join, and the Galera port is closed"),
         (

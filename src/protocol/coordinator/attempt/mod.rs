@@ -220,8 +220,9 @@ impl BootstrapAttempt {
         BootstrapAttempt { allow_joint: false, ..self }
     }
 
-    /// Creates an attempt that starts with the bootstrap commands. The caller must have evaluated `proof` on `peers`
-    /// while all `fenced` members were fenced by `operation_id`. Returns `None` if the proof names another member.
+    /// Creates an attempt that skips fencing and starts with the bootstrap commands, so that the model checker can show
+    /// that fences are necessary. Returns `None` if the proof names a member that is not in `fenced`.
+    #[cfg(any(test, feature = "testing"))]
     pub fn from_proof(
         operation_id: Uuid,
         proof: BootstrapProof,
@@ -273,14 +274,6 @@ impl BootstrapAttempt {
     pub fn bootstrap_sequence(&self) -> Option<&BootstrapSequence> {
         match &self.step {
             AttemptStep::Bootstrap(sequence, _) => Some(sequence),
-            _ => None,
-        }
-    }
-
-    /// Returns the proof of the bootstrap sequence in progress.
-    pub(super) fn pending_proof(&self) -> Option<&BootstrapProof> {
-        match &self.step {
-            AttemptStep::Bootstrap(_, new_cluster) => Some(&new_cluster.proof),
             _ => None,
         }
     }

@@ -177,7 +177,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   it 'warns when one AZ has a majority of the votes, or all members' do
-    lab.exec(0, 'sh', '-c', %(sed 's/"z3"/"z1"/' /var/vcap/jobs/diagnose/config/galera-ctl.yml >/tmp/zones.yml))
+    lab.exec(0, 'sh', '-c', %(sed 's/"z3"/"z1"/' /var/vcap/jobs/mariadb/config/member.yml >/tmp/zones.yml))
     expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 2 of 3 votes/])
     lab.exec(0, 'sed', '-i', 's/"z2"/"z1"/', '/tmp/zones.yml')
     expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 3 of 3 votes/])
@@ -307,26 +307,10 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait_code('Healthy')
   end
 
-  # Configuration for Galera managed by systemd or Puppet: no supervisor and no member state.
-  minimal_config = lambda do |extra|
-    { instance: 'db1', cluster: { name: 'galera', members: [{ name: 'db1', address: '127.0.0.1' }] },
-      mariadb: { user: 'vcap', program: Lab::Series.chosen.program('mariadbd'), defaults_file: '/var/vcap/jobs/mariadb/config/my.cnf',
-                 data_dir: '/var/vcap/store/mariadb/data', socket: '/var/vcap/sys/run/mariadb/mysqld.sock' } }.merge(extra)
-  end
-
-  # Covers: G3, G4, G5, G15, G6
-  it 'works outside BOSH with a minimal configuration file', restarts: true do
-    lab.exec(1, 'sh', '-c', 'cat >/tmp/galera-ctl.yml', stdin: JSON.dump(minimal_config.call({})))
-    standalone_ctl = ->(*args) { ctl(1, '--config', '/tmp/galera-ctl.yml', *args).then { |r| [r.status, r.out.chomp, r.err.chomp] } }
-    expect([standalone_ctl.call('state'), standalone_ctl.call('seqno')]).to match([[0, 'running', ''], [0, a_string_matching(/\A[1-9]\d*\z/), '']])
-    expect(%w[diagnose healthy rejoin].map(&standalone_ctl)).to all(match([2, '', a_string_including('agents: port, username and password')]))
-
-    username, password = credentials(1)
-    members = lab.instances.map { |i| { name: i, id: lab.vm(i).instance['id'], address: lab.address(i) } }
-    remote_config = { runs_on: 'laptop', cluster: { name: 'galera', members: members }, agents: { port: 9200, username: username, password: password } }
-    lab.exec(1, 'sh', '-c', 'cat >/tmp/remote.yml', stdin: JSON.dump(remote_config))
-    result = ctl(1, '--config', '/tmp/remote.yml', 'diagnose')
-    expect([result.status, result.out]).to match([0, a_string_matching(/Healthy.*From\s+laptop/m)])
+  # Covers: G4, G5, G15, G6
+  it 'prints the state and the seqno, also after a crash without a supervisor', restarts: true do
+    print = ->(command) { ctl(1, command).then { |r| [r.status, r.out.chomp, r.err.chomp] } }
+    expect(%w[state seqno].map(&print)).to match([[0, 'running', ''], [0, a_string_matching(/\A[1-9]\d*\z/), '']])
 
     # After a crash without a supervisor, the seqno is recovered from InnoDB.
     lab.monit(1, 'unmonitor', 'mariadb')
@@ -335,8 +319,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.kill(1)
     wait('mariadbd to exit') { lab.mariadbd(1).nil? }
     expect(grastate(1)['seqno']).to eq('-1')
-    expect(standalone_ctl.call('state')).to eq([0, 'stopped', ''])
-    number = standalone_ctl.call('seqno')
+    expect(print.call('state')).to eq([0, 'stopped', ''])
+    number = print.call('seqno')
     expect(number).to match([0, a_string_matching(/\A\d+\z/), ''])
     expect(number[1].to_i).to be_between(last - 2, last)
   ensure

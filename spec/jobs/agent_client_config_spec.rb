@@ -4,7 +4,7 @@ require_relative 'support/rendering'
 
 # BOSH jobs cannot share ERB code, so each of these jobs has its own copy. These examples keep the copies in sync.
 RSpec.describe 'Jobs that call the agents', type: :rendering do
-  config_files = { 'bootstrap' => 'galera-bootstrap', 'diagnose' => 'galera-ctl', 'arbitrator' => 'galera-arbitrator' }
+  config_files = { 'bootstrap' => 'galera-bootstrap', 'arbitrator' => 'galera-arbitrator' }
   pair = { 'certificate' => 'C', 'private_key' => 'K' }
   tls = { 'ca' => 'CA', 'server_name' => 'x', 'server' => pair }
   agents = [{}, { 'previous_password' => 'old', 'port' => 9201 }, { 'tls' => tls.merge('client' => pair) }] +
@@ -20,7 +20,6 @@ RSpec.describe 'Jobs that call the agents', type: :rendering do
 
     it "#{job} has the same member list as member.yml" do
       known = config('mariadb', 'member').dig('cluster', 'members')
-      known = known.map { |member| member.except('index', 'bootstrap') } if job == 'diagnose'
       expect(config(job, file).dig('cluster', 'members')).to eq(known)
     end
   end

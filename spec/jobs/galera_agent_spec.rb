@@ -19,7 +19,7 @@ RSpec.describe 'job galera-agent', type: :rendering do
     server_allows_plaintext = %w[offered used required].to_h { |mode| [mode, agent('password' => 'x', 'tls' => files.merge('mode' => mode))['tls']['allow_plaintext']] }
     expect(server_allows_plaintext).to eq('offered' => true, 'used' => true, 'required' => nil)
     shared = ->(mode) { links(agent: { 'tls' => { 'ca' => 'CA', 'server_name' => 'x', 'mode' => mode } }) }
-    { 'mariadb' => 'config/member.yml', 'bootstrap' => 'config/galera-bootstrap.yml', 'diagnose' => 'config/galera-ctl.yml' }.each do |job, file|
+    { 'mariadb' => 'config/member.yml', 'bootstrap' => 'config/galera-bootstrap.yml' }.each do |job, file|
       client_allows_plaintext = %w[offered used required].map { |mode| JSON.parse(render(job, file, links: shared.(mode), index: 0))['agents']['tls']['allow_plaintext'] }
       expect(client_allows_plaintext).to eq([true, nil, nil]), job
     end

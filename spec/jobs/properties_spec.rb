@@ -64,10 +64,9 @@ RSpec.describe 'properties', type: :rendering do
   end
 
   # Covers: H6
-  it 'agent_timeout of mariadb also applies to the bootstrap and diagnose errands' do
+  it 'agent_timeout of mariadb also applies to the bootstrap errand' do
     given = links(mariadb: { 'agent_timeout' => '7s' })
     expect(JSON.parse(render('bootstrap', 'config/galera-bootstrap.yml', links: given)).dig('timeouts', 'agent')).to eq('7s')
-    expect(JSON.parse(render('diagnose', 'config/galera-ctl.yml', links: given))['agent_timeout']).to eq('7s')
   end
 
   { 'stop_timeout' => 'stop', 'bootstrap_stall_timeout' => 'bootstrap_stall', 'join_stall_timeout' => 'join_stall' }.each do |property, key|

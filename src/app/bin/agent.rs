@@ -15,7 +15,6 @@ use tooling::cli::{self, DaemonArgs};
 
 use crate::agent::config::AgentConfig;
 use crate::agent::server;
-use crate::ctl::galera_ctl_yml::{self, MemberOrCtlConfig};
 
 /// Time allowed for `--stop`. Short, because the agent has no work to finish.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,10 +57,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         daemon.stop(STOP_TIMEOUT)?;
         return Ok(ProgramExit::Done);
     }
-    // In a standalone setup, another tool manages mariadbd and its directories.
-    let ctl_config = galera_ctl_yml::load_ctl_config(&config.member)?;
-    let is_supervised = matches!(ctl_config, MemberOrCtlConfig::Member(_));
-    let member: MemberConfig = ctl_config.into_member_config()?;
+    let member: MemberConfig = config::load(&config.member)?;
     log::set_instance(&member.instance);
     Daemon::reset_priority_and_session();
     let configuration: [&Path; 2] = [&arguments.daemon.config, &config.member];
@@ -71,23 +67,12 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         root_owned_config_files: configuration.to_vec(),
     };
     // The agent reads the same private files as the supervisor, and may start before it after a reboot.
-    let member_paths = if is_supervised {
-        startup_setup::member_paths_to_prepare(&member, &configuration)?
-    } else {
-        PathsToPrepare {
-            directories: vec![&member.paths.state_dir],
-            private_files: &member.paths.private_files,
-            root_owned_config_files: configuration.to_vec(),
-        }
-    };
+    let member_paths = startup_setup::member_paths_to_prepare(&member, &configuration)?;
     startup_setup::prepare_and_drop_privileges(&config.user, &[agent_paths, member_paths])?;
     if arguments.daemon.detach {
         daemon.spawn_detached()?;
         return Ok(ProgramExit::Done);
     }
-    // Incident reports include the configuration directory only for a BOSH job. A standalone file may be directly in
-    // /etc.
-    let config_dirs =
-        arguments.daemon.config.parent().filter(|_| is_supervised).map(Path::to_path_buf).into_iter().collect();
+    let config_dirs = arguments.daemon.config.parent().map(Path::to_path_buf).into_iter().collect();
     daemon.run_exclusively("agent", || server::serve(&config, member, config_dirs).map(|()| ProgramExit::Done))
 }

@@ -8,12 +8,12 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};
-use host::config::{ConfigError, MemberConfig};
+use host::config::{self, ConfigError, MemberConfig};
 use host::startup_setup::{self, PathsToPrepare};
-use nix::unistd::Uid;
 use protocol::exit_codes::ProgramExit;
 use tooling::cli::{self, examples};
 
+use crate::arbitrator::config::ArbitratorConfig;
 use crate::ctl::backup::BackupArgs;
 use crate::ctl::bootstrap::BootstrapArgs;
 use crate::ctl::check_data::CheckDataArgs;
@@ -24,16 +24,17 @@ use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::repair::RepairArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
 use crate::ctl::sql::SqlArgs;
-use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
+use crate::ctl::status::{self, ClusterClientConfig, StatusArgs, StatusVerbosity};
 use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};
-use crate::ctl::{JsonArgs, galera_ctl_yml, local_status, upgrade_check, vm_checks};
+use crate::ctl::{JsonArgs, local_status, upgrade_check, vm_checks};
 
 const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
+const ARBITRATOR_CONFIG: &str = "/var/vcap/jobs/arbitrator/config/galera-arbitrator.yml";
 
 /// Inspect and manage a MariaDB Galera cluster
 ///
-/// Run galera-ctl as root on the VM of any member. A MEMBER is written as its BOSH instance group and index, such as
-/// mysql/1.
+/// Run galera-ctl as root on the VM of any member. `status` and `diagnose` also work on an arbitrator. A MEMBER is
+/// written as its BOSH instance group and index, such as mysql/1.
 ///
 /// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration; 3 refused, nothing was changed.
 #[derive(Parser)]
@@ -42,8 +43,8 @@ const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
     ("Show the options and examples of a command", "galera-ctl backup restore --help"),
 ]))]
 pub struct Args {
-    /// Path to member.yml or galera-ctl.yml; not needed on a member's VM
-    #[arg(long, value_name = "FILE", global = true, display_order = 99)]
+    /// Path to member.yml, if it is not the mariadb job's
+    #[arg(long, value_name = "FILE", global = true, hide = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
     command: CtlSubcommand,
@@ -193,33 +194,22 @@ fn run(arguments: Args) -> Result<ProgramExit> {
             return Err(ConfigError::new("--config does not apply to `galera-ctl backup`").into());
         }
         (CtlSubcommand::Backup(args), None) => return args.run(),
-        (_, None) => vm_checks::ensure_root_on_member_vm()?,
+        (CtlSubcommand::Status(args), None) if vm_checks::is_arbitrator_vm() => {
+            return run_status_on_arbitrator(args, StatusVerbosity::Summary);
+        }
+        (CtlSubcommand::Diagnose(args), None) if vm_checks::is_arbitrator_vm() => {
+            return run_status_on_arbitrator(args, StatusVerbosity::Full);
+        }
+        (_, None) => vm_checks::ensure_member_vm().and_then(|()| vm_checks::ensure_privileged())?,
         (_, Some(_)) => {}
     }
     let config_path = arguments.config.as_deref().unwrap_or(Path::new(MEMBER_CONFIG));
-    let ctl_config = galera_ctl_yml::load_ctl_config(config_path)?;
-    // Run as the MariaDB user: the admin account uses unix_socket authentication, and no subcommand needs root.
-    if let Some(user) = ctl_config.run_as_user().or(Uid::effective().is_root().then_some("root")) {
-        let required_paths = PathsToPrepare {
-            private_files: ctl_config.private_files(),
-            root_owned_config_files: vec![config_path],
-            ..PathsToPrepare::default()
-        };
-        startup_setup::prepare_and_drop_privileges(user, &[required_paths])?;
-    }
-    match &arguments.command {
-        CtlSubcommand::Status(options) => {
-            return status::run_status(&ctl_config.client_config()?, options, StatusVerbosity::Summary);
-        }
-        CtlSubcommand::Diagnose(options) => {
-            return status::run_status(&ctl_config.client_config()?, options, StatusVerbosity::Full);
-        }
-        CtlSubcommand::Seqno(_) | CtlSubcommand::State(_) | CtlSubcommand::Events(_) | CtlSubcommand::Sql(_) => {}
-        // The remaining subcommands call agents. Fail early if a standalone configuration lacks the settings for that.
-        _ => drop(ctl_config.client_config()?),
-    }
-    let config: MemberConfig = ctl_config.into_member_config()?;
+    let config: MemberConfig = config::load(config_path)?;
+    // The admin account uses unix_socket authentication, and no subcommand needs root.
+    switch_to_user(&config.mariadb.user, config_path)?;
     match arguments.command {
+        CtlSubcommand::Status(args) => status::run_status(&(&config).into(), &args, StatusVerbosity::Summary),
+        CtlSubcommand::Diagnose(args) => status::run_status(&(&config).into(), &args, StatusVerbosity::Full),
         CtlSubcommand::Sql(args) => args.run(&config),
         CtlSubcommand::Bootstrap(args) => args.run_on_member(config),
         CtlSubcommand::Maintenance(maintenance) => maintenance.run(&config),
@@ -238,6 +228,26 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::CheckData(args) => args.run(&config),
         CtlSubcommand::Report(args) => args.run(&config),
         CtlSubcommand::Events(args) => args.run(&config),
-        CtlSubcommand::Backup(_) | CtlSubcommand::Status(_) | CtlSubcommand::Diagnose(_) => Ok(ProgramExit::Done),
+        CtlSubcommand::Backup(args) => args.run(),
     }
+}
+
+fn run_status_on_arbitrator(args: &StatusArgs, verbosity: StatusVerbosity) -> Result<ProgramExit> {
+    vm_checks::ensure_privileged()?;
+    let path = Path::new(ARBITRATOR_CONFIG);
+    let config: ArbitratorConfig = config::load(path)?;
+    switch_to_user(&config.user, path)?;
+    let client_config = ClusterClientConfig {
+        cluster: config.cluster,
+        agents: config.agents,
+        agent_timeout: config.agent_timeout,
+        galera_port: config.garbd.galera_port,
+        local_name: config.instance,
+    };
+    status::run_status(&client_config, args, verbosity)
+}
+
+fn switch_to_user(user: &str, config_path: &Path) -> Result<()> {
+    let paths = PathsToPrepare { root_owned_config_files: vec![config_path], ..PathsToPrepare::default() };
+    startup_setup::prepare_and_drop_privileges(user, &[paths])
 }

@@ -27,7 +27,8 @@ impl BackupArgs {
     /// Replaces this process with `galera-backup`, and so returns only errors. The command line must start with
     /// `galera-ctl backup`.
     pub fn run(&self) -> Result<ProgramExit> {
-        vm_checks::ensure_root_on_member_vm()?;
+        vm_checks::ensure_member_vm()?;
+        vm_checks::ensure_privileged()?;
         if vm_checks::is_job_missing("backup") {
             let message = "this VM has no backup job. To add it, deploy with the ops file templates/ops/backup.yml";
             return Err(ConfigError::new(message).into());

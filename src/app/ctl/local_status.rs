@@ -37,7 +37,7 @@ fn recover_position_offline(config: &MemberConfig, observation: &Observation) ->
     if find_mariadbd(&config.mariadb.defaults_file).is_some() {
         return Ok(observation.position_status.clone());
     }
-    // A standalone server has no `tmp_dir`, and the caller's `TMPDIR` may be writable only by root.
+    // The caller's `TMPDIR` may be writable only by root.
     let temp_dir = tempfile::tempdir_in("/tmp").context("could not create a directory for the --wsrep-recover log")?;
     let mut config = config.clone();
     config.paths.state_dir = temp_dir.path().to_owned();

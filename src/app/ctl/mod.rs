@@ -6,14 +6,11 @@
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
 //!   `member`), [`rolling`] (`restart`, `repair`).
 //! - Run another program: [`backup`], [`sql`].
-//!
-//! [`galera_ctl_yml`] loads the configuration.
 
 pub mod backup;
 pub mod bootstrap;
 pub mod check_data;
 pub mod check_data_errand;
-pub mod galera_ctl_yml;
 pub mod journal_events;
 pub mod local_status;
 pub mod maintenance;

@@ -85,10 +85,9 @@ impl ReportArgs {
             local_member: Some(config),
             masker: SecretMasker::from_secrets(config.agents.passwords()),
         };
-        // `bosh logs` fetches the log directory. A standalone server has none.
+        // `bosh logs` fetches the log directory.
         let (log_dir, state_dir) = (&config.paths.log_dir, &config.paths.state_dir);
-        let default_dir = if log_dir.is_dir() { log_dir } else { state_dir };
-        let parent = self.directory.clone().unwrap_or_else(|| default_dir.join("reports"));
+        let parent = self.directory.clone().unwrap_or_else(|| log_dir.join("reports"));
         let with_hint = |error| suggest_other_directory(error, &parent, state_dir);
         let dir = incident_dir::create_report_dir(&parent).map_err(with_hint)?;
         eprintln!("Collecting from {} members, {from} to {to} UTC ...", members.len());

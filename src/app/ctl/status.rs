@@ -10,12 +10,11 @@ use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose
 use diagnostics::status_page::overview::ClusterOverview;
 use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, status_screen};
 use host::agent_api::client::AgentClient;
+use host::config::{AgentClientConfig, MemberConfig};
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::sanitize_for_terminal;
-use protocol::types::cluster_topology::Member;
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
-
-use super::galera_ctl_yml::ClusterClientConfig;
 
 /// Delay before the confirming poll. Must cover both `evs.suspect_timeout` and an agent's observation interval.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);
@@ -44,6 +43,29 @@ fn parse_watch_interval(text: &str) -> Result<u64, String> {
 pub enum StatusVerbosity {
     Summary,
     Full,
+}
+
+/// The member list and connection settings needed to poll a cluster's agents.
+#[derive(Debug, Clone)]
+pub struct ClusterClientConfig {
+    pub cluster: ClusterTopology,
+    pub agents: AgentClientConfig,
+    pub agent_timeout: Duration,
+    pub galera_port: u16,
+    /// Name of the member or arbitrator that does the polling.
+    pub local_name: String,
+}
+
+impl From<&MemberConfig> for ClusterClientConfig {
+    fn from(config: &MemberConfig) -> ClusterClientConfig {
+        ClusterClientConfig {
+            cluster: config.cluster.clone(),
+            agents: config.agents.clone(),
+            agent_timeout: config.timeouts.agent,
+            galera_port: config.mariadb.galera_port,
+            local_name: config.instance.clone(),
+        }
+    }
 }
 
 struct DiagnosedPoll {

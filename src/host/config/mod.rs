@@ -53,14 +53,6 @@ pub fn load<C: Config>(path: &Path) -> Result<C, ConfigError> {
     parse(&text).map_err(to_error)
 }
 
-/// Returns whether the YAML file at `path` has `key` at its top level.
-pub fn has_top_level_key(path: &Path, key: &str) -> Result<bool, ConfigError> {
-    let to_error = |message: String| ConfigError(format!("configuration {}: {message}", path.display()));
-    let text = read_trusted_file(path).map_err(to_error)?;
-    let tree: serde_json::Value = parse_yaml(&text).map_err(to_error)?;
-    Ok(tree.get(key).is_some())
-}
-
 /// Reads a configuration file. The file controls what root does, so root reads it only if no other user can modify it.
 /// It contains passwords, so a `bosh ssh` user needs `sudo` to read it.
 fn read_trusted_file(path: &Path) -> Result<String, String> {
@@ -359,17 +351,6 @@ impl AgentClientConfig {
     /// Returns the current agent password and, during a rotation, the previous one.
     pub fn passwords(&self) -> impl Iterator<Item = &str> {
         [Some(&self.password), self.previous_password.as_ref()].into_iter().flatten().map(Secret::reveal)
-    }
-
-    /// Returns an empty client configuration, for commands that never contact an agent.
-    pub fn placeholder() -> AgentClientConfig {
-        AgentClientConfig {
-            port: 0,
-            username: String::new(),
-            password: Secret(String::new()),
-            previous_password: None,
-            tls: None,
-        }
     }
 
     pub fn validation_error(&self) -> Option<String> {

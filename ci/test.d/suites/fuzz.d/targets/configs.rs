@@ -4,13 +4,12 @@
 
 use app::agent::config::AgentConfig;
 use app::arbitrator::config::ArbitratorConfig;
-use app::ctl::galera_ctl_yml;
 use app::proxy::config::ProxyConfig;
 use fuzz::{SECRET, disk, mutate, split_input};
-use host::config::{BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, has_top_level_key, load};
+use host::config::{BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, load};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 
-const KINDS: &[&str] = &["member", "agent", "proxy", "standalone", "arbitrator", "seed", "bootstrap"];
+const KINDS: &[&str] = &["member", "agent", "proxy", "arbitrator", "seed", "bootstrap"];
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
     mutate::mutate(data, size, max_size, seed, KINDS)
@@ -22,7 +21,6 @@ fuzz_target!(|data: &[u8]| -> Corpus {
         "member" => drop(load_config::<MemberConfig>(content).map(|config| check_member(&config))),
         "agent" => drop(load_config::<AgentConfig>(content)),
         "proxy" => drop(load_config::<ProxyConfig>(content).map(|c| (c.writer_map_path(), c.member_name(1).len()))),
-        "standalone" => check_standalone(content),
         "arbitrator" => {
             if let Some(config) = load_config::<ArbitratorConfig>(content) {
                 assert!(config.own_arbitrator().is_some());
@@ -65,17 +63,4 @@ fn check_member(config: &MemberConfig) {
     let _ = config.timeouts.for_bootstrap();
     // Debug output must mask passwords.
     assert!(format!("{config:?}").contains("password: (secret)"));
-}
-
-fn check_standalone(content: &[u8]) {
-    let path = disk::write_file("config.yml", content);
-    let _ = has_top_level_key(&path, "paths").map_err(|e| check_error(&e));
-    let Ok(ctl_config) = galera_ctl_yml::load_ctl_config(&path).map_err(|e| check_error(&e)) else { return };
-    let _ = (ctl_config.run_as_user(), ctl_config.private_files().len());
-    if let Ok(client) = ctl_config.client_config() {
-        assert!(!client.cluster.members.is_empty());
-    }
-    if let Ok(config) = ctl_config.into_member_config() {
-        check_member(&config);
-    }
 }

@@ -25,13 +25,12 @@ RSpec.describe 'job backup', type: :rendering do
     it("rejects an invalid configuration with: #{message}", :executables) { expect(check_backup_config(properties)).to match([2, include(message).and(satisfy { |stderr| !stderr.include?('KEY-1') })]) }
   end
 
-  service_account = { 'client_email' => 'backup@example.com', 'private_key_id' => '1', 'private_key' => OpenSSL::PKey::RSA.new(2048).private_to_pem }
   variables = { 'public_key' => recipient, 'private_key' => identity, 's3_endpoint' => 'https://s3.example.com',
-                'azure_account_key' => ['x' * 64].pack('m0'), 'gcs_service_account_key' => service_account.to_json }
+                'azure_account_key' => ['x' * 64].pack('m0') }
 
   def rendered_storage(properties) = JSON.parse(render('backup', 'config/galera-backup.yml', properties: properties))['storage']
 
-  %w[s3 azure gcs].each do |back_end|
+  %w[s3 azure].each do |back_end|
     it "accepts the properties from backup-#{back_end}.yml, also with binlog archiving", :executables do
       text = File.read(File.join(RELEASE_DIR, "templates/backup-#{back_end}.yml"))
       ops = YAML.safe_load(text.gsub(/\(\(backup_(\w+)\)\)/) { variables.fetch(Regexp.last_match(1), 'name').to_json })
@@ -41,11 +40,6 @@ RSpec.describe 'job backup', type: :rendering do
       expect(rendered_storage(properties).keys).to eq([back_end])
       expect(check_backup_config(properties)).to eq([0, ''])
     end
-  end
-
-  it 'accepts a service account key as a map' do
-    storage = rendered_storage('gcs' => { 'bucket' => 'b', 'service_account_key' => service_account })
-    expect(JSON.parse(storage.dig('gcs', 'service_account_key'))).to eq(service_account)
   end
 
   it 'lets pre-stop succeed with an unusable configuration, so that a deploy can fix it', :executables do

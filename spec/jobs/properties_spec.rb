@@ -15,7 +15,6 @@ RSpec.describe 'properties', type: :rendering do
     next { 'binlog' => { 'enabled' => true } } if %w[binlog.expire_days binlog.gtid_mode binlog.max_disk_percent].include?(property)
     next { 's3' => { 'bucket' => 'b' } } if property.start_with?('s3.')
     next { 'azure' => { 'container' => 'b' } } if property.start_with?('azure.')
-    next { 'gcs' => { 'bucket' => 'b' } } if property.start_with?('gcs.')
     next { 'audit_log' => { 'enabled' => true } } if property.start_with?('audit_log.') && property != 'audit_log.enabled'
     next { 'hooks' => { 'directory' => '/hooks' } } if property == 'hooks.timeout'
     next {} unless property.start_with?('tls.') && property != 'tls.server_name'

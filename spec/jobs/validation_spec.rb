@@ -213,10 +213,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'azure.container' => 'backups' }, /\Aazure.account: must be set/],
       [{ 'azure.account_key' => 'c2VjcmV0' }, 'azure.account_key: requires azure.container.'],
       [{ 'azure.account' => 'account', 'azure.container' => 'backups', 'azure.account_key' => 'top-secret' }, /\Aazure.account_key: expected an access key/],
-      *['top-secret', '"top-secret"', { 'private_key' => 'top-secret' }].map do |key|
-        [{ 'gcs.bucket' => 'b', 'gcs.service_account_key' => key }, /\Agcs.service_account_key: expected the JSON key file/]
-      end,
-      [{ 's3.bucket' => 'b', 'gcs.bucket' => 'b' }, 's3.bucket: cannot be combined with gcs.bucket. Configure only one backup storage.'],
+      [{ 's3.bucket' => 'b', 'azure.account' => 'account', 'azure.container' => 'backups' }, 's3.bucket: cannot be combined with azure.container. Configure only one backup storage.'],
       [{ 'azure.account' => 'account', 'azure.container' => 'backups', 'directory' => '/var/vcap/store/other' }, /\Aazure.container: cannot be combined with directory/],
       *[identity, mistype.(recipient)].map { |key| [{ 'encryption.recipients' => [key] }, /\Aencryption.recipients\[0\]: expected an age public key/] },
       [{ 'encryption.recipients' => [recipient], 'encryption.identity' => mistype.(identity) }, /\Aencryption.identity: expected age private keys/],

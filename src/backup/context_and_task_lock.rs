@@ -59,7 +59,6 @@ impl BackupContext {
             }
             (None, StorageConfig::S3(s3)) => in_cloud(Bucket::s3(s3, timeout)?)?,
             (None, StorageConfig::Azure(azure)) => in_cloud(Bucket::azure(azure, timeout)?)?,
-            (None, StorageConfig::Gcs(gcs)) => in_cloud(Bucket::gcs(gcs, timeout)?)?,
             (None, StorageConfig::Directory(directory)) => {
                 let (root, mount_point) = (directory.path.join(&config.deployment), Some(directory.mounted_at.clone()));
                 Arc::new(DirectoryStorage { root, mount_point, member_dir, timeout })

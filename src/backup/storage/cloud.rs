@@ -1,4 +1,4 @@
-//! Backup storage in S3, Azure Blob Storage or Google Cloud Storage.
+//! Backup storage in S3 or Azure Blob Storage.
 
 mod bucket;
 #[cfg(test)]
@@ -21,13 +21,13 @@ use super::{ObjectStorage, ObjectUpload};
 
 /// Minimum part size of a multipart upload. Smaller objects are sent in a single request.
 const MIN_PART_BYTES: usize = 8 << 20;
-/// Number of parts that an upload is sized for. S3 and Google Cloud Storage allow 10,000, and Azure allows 50,000. The
+/// Number of parts that an upload is sized for. S3 allows 10,000, and Azure allows 50,000. The
 /// margin covers data growth during the backup.
 const TARGET_PART_COUNT: u64 = 7000;
 /// Maximum number of parts that are uploaded concurrently, and therefore held in memory.
 const MAX_PARTS_IN_FLIGHT: usize = 3;
 
-/// Backup storage in one deployment's folder of an S3, Azure or Google Cloud Storage bucket.
+/// Backup storage in one deployment's folder of an S3 bucket or Azure container.
 #[derive(Debug, Clone)]
 pub struct CloudStorage {
     bucket: Bucket,
@@ -137,7 +137,7 @@ impl ObjectStorage for CloudStorage {
     fn remove_all(&self, keys: &[&str]) -> Result<()> {
         let paths = keys.iter().map(|key| self.object_path(key)).collect::<Result<Vec<_>>>()?;
         let deletions = self.bucket.client.delete_stream(stream::iter(paths).map(Ok).boxed());
-        // Unlike S3, Azure and Google Cloud Storage report an error for an object that does not exist.
+        // Unlike S3, Azure reports an error for an object that does not exist.
         let mut deletions = deletions.map(|result| match result {
             Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(error),

@@ -12,7 +12,6 @@ pub enum StorageConfig {
     Directory(DirectoryConfig),
     S3(S3Config),
     Azure(AzureConfig),
-    Gcs(GcsConfig),
 }
 
 /// A directory on a disk or network share.
@@ -77,19 +76,6 @@ pub struct AzureConfig {
     pub ca: Option<String>,
 }
 
-/// A bucket in Google Cloud Storage.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct GcsConfig {
-    pub bucket: String,
-    /// Name prefix within the bucket; may be empty.
-    pub prefix: String,
-    /// URL of the XML API; `None` for Google's public endpoint.
-    pub endpoint: Option<String>,
-    /// Contents of a JSON key file. If `None`, credentials come from the VM's service account.
-    pub service_account_key: Option<Secret>,
-}
-
 impl StorageConfig {
     /// Returns the first invalid setting, named like the job's property.
     pub(crate) fn validation_error(&self) -> Option<String> {
@@ -100,7 +86,6 @@ impl StorageConfig {
             }
             StorageConfig::S3(s3) => endpoint_error("s3", s3.endpoint.as_deref()?),
             StorageConfig::Azure(azure) => endpoint_error("azure", azure.endpoint.as_deref()?),
-            StorageConfig::Gcs(gcs) => endpoint_error("gcs", gcs.endpoint.as_deref()?),
         }
     }
 }

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use host::agent_api::tls;
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
-use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::{Attribute, Attributes, Certificate, ClientOptions, ObjectStore, RetryConfig};
 
-use crate::storage::config::{AddressingStyle, AzureConfig, GcsConfig, S3Config};
+use crate::storage::config::{AddressingStyle, AzureConfig, S3Config};
 
-/// A client for one S3 bucket, Azure container or Google Cloud Storage bucket.
+/// A client for one S3 bucket or Azure container.
 #[derive(Debug, Clone)]
 pub struct Bucket {
     pub(super) client: Arc<dyn ObjectStore>,
@@ -78,33 +77,6 @@ impl Bucket {
             client: Arc::new(builder.build().context("could not configure the Azure client")?),
             service: "Azure",
             url: format!("azure://{}/{}", config.account, config.container),
-            prefix: config.prefix.clone(),
-            attributes: Attributes::new(),
-        })
-    }
-
-    pub fn gcs(config: &GcsConfig, timeout: Duration) -> Result<Bucket> {
-        let mut builder = GoogleCloudStorageBuilder::new()
-            .with_bucket_name(&config.bucket)
-            .with_client_options(client_options(None)?)
-            .with_retry(retry_config(timeout));
-        if let Some(endpoint) = &config.endpoint {
-            builder = builder.with_base_url(without_trailing_slash(endpoint));
-        }
-        if let Some(key) = &config.service_account_key {
-            builder = builder.with_service_account_key(key.reveal());
-        }
-        let client = match builder.build() {
-            // The cause is left out, because the JSON parser may quote the key.
-            Err(_) if config.service_account_key.is_some() => {
-                Err(anyhow!("gcs.service_account_key is not the JSON key file of a service account"))
-            }
-            built => built.map_err(anyhow::Error::from),
-        };
-        Ok(Bucket {
-            client: Arc::new(client.context("could not configure the Google Cloud Storage client")?),
-            service: "Google Cloud Storage",
-            url: format!("gs://{}", config.bucket),
             prefix: config.prefix.clone(),
             attributes: Attributes::new(),
         })

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
-use std::process::Command;
-use std::sync::{LazyLock, Mutex};
+use std::sync::Mutex;
 
 use galera::table_test::check_all_rows;
 use serde_json::{Value, json};
@@ -93,23 +92,12 @@ impl RecordingServer {
         storage(Bucket::azure(&self.config(settings, json!({})), TIMEOUT))
     }
 
-    fn gcs(&self) -> CloudStorage {
-        let key = json!({ "private_key": *RSA_KEY, "private_key_id": "1", "client_email": "backup@example.com" });
-        let settings = json!({ "bucket": "b", "service_account_key": key.to_string() });
-        storage(Bucket::gcs(&self.config(settings, json!({})), TIMEOUT))
-    }
-
-    fn all_back_ends(&self) -> [CloudStorage; 3] {
-        [self.s3(json!({ "bulk_delete": false })), self.azure(), self.gcs()]
+    fn all_back_ends(&self) -> [CloudStorage; 2] {
+        [self.s3(json!({ "bulk_delete": false })), self.azure()]
     }
 }
 
 const TIMEOUT: Duration = Duration::from_secs(8);
-
-/// The private key of a Google Cloud service account, with which the client signs its own tokens.
-static RSA_KEY: LazyLock<String> = LazyLock::new(|| {
-    String::from_utf8(Command::new("openssl").args(["genpkey", "-algorithm", "RSA"]).output().unwrap().stdout).unwrap()
-});
 
 fn storage(bucket: Result<Bucket>) -> CloudStorage {
     CloudStorage::new(bucket.unwrap(), "d", TIMEOUT).unwrap()
@@ -206,16 +194,15 @@ fn s3_deletes_in_bulk_unless_turned_off() {
 fn each_back_end_uploads_below_its_prefix_with_its_own_authentication() {
     let server = RecordingServer::start(accept);
     let storages = server.all_back_ends();
-    assert_eq!(storages.each_ref().map(ToString::to_string), ["s3://b/p/d", "azure://a/b/p/d", "gs://b/p/d"]);
+    assert_eq!(storages.each_ref().map(ToString::to_string), ["s3://b/p/d", "azure://a/b/p/d"]);
     for storage in &storages {
         upload(storage, b"abc").unwrap();
     }
-    assert_eq!(server.request_lines(), ["PUT /b/p/d/key", "PUT /b/p/d/key", "PUT /b/p%2Fd%2Fkey"]);
+    assert_eq!(server.request_lines(), ["PUT /b/p/d/key", "PUT /b/p/d/key"]);
     assert!(server.requests().iter().all(|request| request.body == b"abc"));
-    let [s3, azure, gcs] = server.requests().try_into().unwrap();
+    let [s3, azure] = server.requests().try_into().unwrap();
     assert!(s3.header("authorization").unwrap().starts_with("AWS4-HMAC-SHA256 Credential=id/"));
     assert!(azure.header("authorization").unwrap().starts_with("SharedKey a:"));
-    assert!(gcs.header("authorization").unwrap().starts_with("Bearer eyJ"));
 }
 
 #[test]
@@ -234,7 +221,7 @@ fn each_back_end_uploads_large_objects_in_parts() {
 #[test]
 fn removing_a_missing_object_succeeds() {
     let server = RecordingServer::start(|_| response("404 Not Found", "<Error><Code>NoSuchKey</Code></Error>"));
-    server.gcs().remove_all(&["one", "two"]).unwrap();
+    server.s3(json!({ "bulk_delete": false })).remove_all(&["one", "two"]).unwrap();
     assert_eq!(server.requests().len(), 2);
 }
 
@@ -245,18 +232,11 @@ fn errors_name_the_service_and_omit_the_signed_request() {
             "<Error><Code>Denied</Code><Message>No.\nRequestId:1</Message><StringToSign>x</StringToSign></Error>";
         response("403 Forbidden", body)
     });
-    for (storage, service) in server.all_back_ends().iter().zip(["S3", "Azure", "Google Cloud Storage"]) {
+    for (storage, service) in server.all_back_ends().iter().zip(["S3", "Azure"]) {
         for result in [upload(storage, b"abc"), storage.list("full").map(drop), storage.remove("key")] {
             assert_eq!(format!("{:#}", result.unwrap_err()), format!("{service} returned Denied No."));
         }
     }
-}
-
-#[test]
-fn invalid_service_account_key_is_not_quoted() {
-    let config = json!({ "bucket": "b", "prefix": "", "service_account_key": "\"top-secret\"" });
-    let error = format!("{:#}", Bucket::gcs(&serde_json::from_value(config).unwrap(), TIMEOUT).unwrap_err());
-    assert!(error.contains("gcs.service_account_key") && !error.contains("top-secret"), "{error}");
 }
 
 #[test]

@@ -137,7 +137,7 @@ RSpec.describe 'The release', type: :rendering do
     end
 
     it 'put socat, which the SST script calls, on the PATH of mariadbd' do
-      expect(read('src/host/child_command.rs')[/SOCAT_DIR: .*"(.*)"/, 1]).to eq('/var/vcap/packages/socat/bin')
+      expect(read('src/host/processes/child_command.rs')[/SOCAT_DIR: .*"(.*)"/, 1]).to eq('/var/vcap/packages/socat/bin')
       expect(read('packages/socat/packaging')).to include('"$BOSH_INSTALL_TARGET/bin/socat"')
     end
   end
@@ -145,7 +145,7 @@ RSpec.describe 'The release', type: :rendering do
   it 'defines the environment of child processes in one place, and creates no temporary file in TMPDIR' do
     sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR).grep_v(%r{tests(/|\.rs)|^src/model/})
     using = ->(pattern) { sources.select { |path| read(path).split(/^#\[cfg\(test\)\]\n(?:pub\S* )?mod tests \{/).first.match?(pattern) } }
-    expect(using.(/\bCommand::new\b/)).to eq(['src/host/child_command.rs'])
+    expect(using.(/\bCommand::new\b/)).to eq(['src/host/processes/child_command.rs'])
     expect(using.(/\b(tempdir|tempfile|temp_dir|NamedTempFile::new|TempDir::new)\(\)/)).to eq([])
   end
 

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use app::bin::{agent, arbitrator, bootstrap, ctl, ctl_shell_setup, drain, hook, proxy, smoke, start, stream};
-use host::child_command::own_program_command;
 use host::print_line;
-use tooling::cli;
+use host::processes::child_command::own_program_command;
+use host::program::command_line;
 
 type ProgramMain = fn() -> ExitCode;
 
@@ -38,7 +38,7 @@ fn main() -> ExitCode {
             return ctl_shell_setup::main();
         }
         let error = own_program_command("/proc/self/exe").arg0(program).args(args).exec();
-        return cli::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));
+        return command_line::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));
     }
     // Without arguments, list the program names. packages/mariadb-galera/packaging and the test lab create the links
     // from this list.

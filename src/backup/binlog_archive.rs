@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use galera::transaction_id::BinlogCommitId;
-use host::seed_and_heartbeat;
+use host::sql::heartbeat;
 use mysql::Conn;
 use operations::backup::binlog_chain::{BinlogChainBreak, BinlogSegment, last_commit_in_chain};
 use protocol::backup::manifest::{BackupChainPosition, StoredBackup};
@@ -64,8 +64,7 @@ pub(crate) fn archive_pending_binlogs(
             }
             SegmentRemainder::More => {}
             SegmentRemainder::WithoutSeqno if !marked => {
-                seed_and_heartbeat::commit_marker_transaction(&mut server)
-                    .context("could not commit a marker transaction")?;
+                heartbeat::commit_marker_transaction(&mut server).context("could not commit a marker transaction")?;
                 (log, marked) = (require_local_binlog(&mut server)?, true);
             }
             SegmentRemainder::Nothing | SegmentRemainder::WithoutSeqno => break,

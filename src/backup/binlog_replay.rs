@@ -15,11 +15,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, TransactionId};
+use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::quote_literal;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 use operations::backup::binlog::BINLOG_MAGIC;
-use tooling::progress_meter::{ProgressMeter, WorkUnit};
 
 use crate::archived_transaction::read_transactions;
 use crate::context_and_task_lock::BackupContext;

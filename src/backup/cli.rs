@@ -7,13 +7,14 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
 use host::config::{self, ConfigError, MemberConfig, Secret};
-use host::daemon::Daemon;
-use host::startup_setup::{self, PathsToPrepare};
-use host::{log, open_file_limit};
+use host::log;
+use host::program::command_line::{self, DaemonArgs};
+use host::program::daemon::Daemon;
+use host::program::open_file_limit;
+use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::backup::manifest::BackupTrigger;
 use protocol::exit_codes::ProgramExit;
 use tooling::backup_args::{BackupCommand, BackupSourceArgs};
-use tooling::cli::{self, DaemonArgs};
 
 use crate::bbr::{self, BbrScript};
 use crate::config::BackupConfig;
@@ -88,13 +89,13 @@ enum BackupSubcommand {
 pub fn main() -> ExitCode {
     // Errors name the program that the operator ran.
     let is_operator = Args::try_parse().is_ok_and(|args| matches!(args.command, Some(BackupSubcommand::Operator(_))));
-    cli::run_daemon_main(
+    command_line::run_daemon_main(
         if is_operator { "galera-ctl" } else { "galera-backup" },
         |arguments: &Args| &arguments.daemon,
         |arguments| match run(arguments) {
             // pre-stop must succeed, or an invalid property would block the deployment that fixes it.
             Err(e) if matches!(arguments.command, Some(BackupSubcommand::PreStop)) => {
-                cli::print_error("galera-backup", format!("{e:#}"));
+                command_line::print_error("galera-backup", format!("{e:#}"));
                 Ok(ProgramExit::Done)
             }
             result => result,
@@ -136,7 +137,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     let context = prepare_context(arguments, config, member)?;
     if arguments.source.no_authentication {
-        cli::print_error("warning", "authentication is off, so forged files are not detected");
+        command_line::print_error("warning", "authentication is off, so forged files are not detected");
     }
     if arguments.only_reads_backups() {
         list_and_remove::warn_about_ignored_files(&context)?;

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use host::agent_api::client::AgentClient;
-use host::child_command::external_command;
 use host::config::MemberConfig;
-use host::daemon::Daemon;
 use host::files::{remove_durably, write_atomically};
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
-use host::state_store::StateStore;
+use host::processes::child_command::external_command;
+use host::program::daemon::Daemon;
+use host::state::state_store::StateStore;
 use host::{clock, sql};
 use mysql::Conn;
 use protocol::backup::manifest::StoredBackup;

@@ -12,11 +12,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use galera::timestamp::Timestamp;
-use host::datadir_and_galera_files::DataDir;
-use host::sql::{self, LossyUtf8Column};
-use host::sst_compress_and_repair::{self, TruncatedStream};
-use host::state_store::StateStore;
-use host::{clock, mariadbd, seed_and_heartbeat};
+use host::clock;
+use host::mariadbd;
+use host::mariadbd::datadir::DataDir;
+use host::mariadbd::sst_stream::{self, TruncatedStream};
+use host::program::command_line;
+use host::program::progress_meter::{ProgressMeter, WorkUnit};
+use host::sql::unsupported_tables::find_non_innodb_tables;
+use host::sql::{self, LossyUtf8Column, heartbeat};
+use host::state::backup_status_file;
+use host::state::state_store::StateStore;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use operations::backup::binlog::LOCAL_GTID_DOMAIN_ID;
@@ -27,9 +32,6 @@ use protocol::backup::manifest::{BackupChainPosition, BackupManifest, BackupTrig
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
-use tooling::progress_meter::{ProgressMeter, WorkUnit};
-use tooling::unsupported_tables::find_non_innodb_tables;
-use tooling::{backup_status_file, cli};
 
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
@@ -73,7 +75,7 @@ pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) 
             "{local_name} is taking a backup of cluster {} into {}.",
             context.member.cluster.name, context.repository
         ));
-        let status = host::consistency_file::read_consistency_status(&context.member.paths.state_dir);
+        let status = host::state::consistency_file::read_consistency_status(&context.member.paths.state_dir);
         if status.admin_account_missing || status.differences.iter().any(|d| d.is_outside_majority(local_name)) {
             print_wrapped(&format!(
                 "Warning: the data of {local_name} differs from that of other members, and the backup will contain \
@@ -107,7 +109,7 @@ pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) 
 /// Prints each error as a warning, and records the first for `galera-ctl status`. Without errors, clears that record.
 fn report_prune_errors(context: &BackupContext, errors: &[anyhow::Error]) -> Result<()> {
     for error in errors {
-        cli::print_error("warning", format!("{error:#}"));
+        command_line::print_error("warning", format!("{error:#}"));
     }
     match errors {
         [] => context.clear_failure(BackupTask::Prune),
@@ -158,7 +160,7 @@ fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) ->
     let (sample, log_from, min_seqno) = query_with_timeout(context, |_, server| {
         let from = BinlogFilesSnapshot::from_server(server)?.and_then(|log| log.end_position());
         let before = sql::query_last_committed(server).context("the server reported no seqno")?;
-        seed_and_heartbeat::commit_marker_transaction(server).context("could not commit a marker transaction")?;
+        heartbeat::commit_marker_transaction(server).context("could not commit a marker transaction")?;
         Ok((TableChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
     })?;
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
@@ -171,7 +173,7 @@ fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) ->
     let finished_at = clock::now();
     query_with_timeout(context, move |context, server| {
         // This causal read fails if the member was partitioned or evicted as inconsistent during the backup.
-        seed_and_heartbeat::read_heartbeat_token(server)
+        heartbeat::read_heartbeat_token(server)
             .context("could not check that this member is still in the primary component")?;
         let version = server.query_first("SELECT VERSION()")?.context("the server reported no version")?;
         let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |LossyUtf8Column(name)| name)?;
@@ -241,7 +243,7 @@ fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[Stor
     };
     let end = last_commit_in_chain(chain, backups, &context.repository.list_segments(Some(chain))?);
     // Wait until this member has applied everything that another member may have archived.
-    seed_and_heartbeat::read_heartbeat_token(server)?;
+    heartbeat::read_heartbeat_token(server)?;
     let is_continuous = |(log, end): (BinlogFilesSnapshot, _)| {
         log.find_commit(end, None).is_some_and(|at| log.scan_until_chain_break(&at, |_, _| true).is_none())
     };
@@ -307,8 +309,7 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
     let repository = context.repository.clone();
     let key = data_object_key(name, repository.access.encryption.is_encryption_enabled());
     let store = move || {
-        repository
-            .write_object(&key, expected, |writer| sst_compress_and_repair::repair_dropped_databases(throttled, writer))
+        repository.write_object(&key, expected, |writer| sst_stream::repair_dropped_databases(throttled, writer))
     };
     let mut wait = ServerWaitReporter::new(context, "mariadb-backup or the backup storage");
     let stored = run_with_stall_timeout(

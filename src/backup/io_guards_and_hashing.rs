@@ -94,7 +94,7 @@ pub(crate) fn enlarge_pipe_buffer(pipe: impl std::os::fd::AsFd) {
 }
 
 /// Builds a command for `program`, which the kernel kills when the spawning thread exits. Callers append the arguments.
-/// `new_command` is the constructor from [`host::child_command`] that defines its environment.
+/// `new_command` is the constructor from [`host::processes::child_command`] that defines its environment.
 ///
 /// The program has no controlling terminal, because the terminal may be root's and the program reads files that an
 /// unprivileged user can modify.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use host::print_line;
+use host::program::command_line;
 use operations::backup::coverage::BackupCoverage;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest::StoredBackup;
@@ -12,7 +13,6 @@ use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 use serde_json::json;
-use tooling::cli;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::output::json::{backup_to_json, recovery_window_to_json};
@@ -28,7 +28,7 @@ pub(crate) fn warn_about_backups_on_other_members(context: &BackupContext) -> Re
     let elsewhere = ClusterBackupStatus::from_observations(peers.iter().filter_map(PeerStatus::observation))
         .and_then(|status| status.newest_matching(|backup| local.iter().all(|own| own.manifest.name != backup.name)));
     if let Some((member, backup)) = elsewhere {
-        cli::print_error(
+        command_line::print_error(
             "warning",
             format!(
                 "{member} has backup {}, which is not in {} on this VM. To use it, run this command there: \
@@ -47,11 +47,11 @@ pub(crate) fn warn_about_ignored_files(context: &BackupContext) -> Result<()> {
     let inventory = repository.inventory()?;
     let unauthenticated = [inventory.unauthenticated, repository.segment_inventory(None)?.unauthenticated].concat();
     if let Some(problem) = repository.describe_unauthenticated(&unauthenticated) {
-        cli::print_error("warning", format_authentication_warning(&problem));
+        command_line::print_error("warning", format_authentication_warning(&problem));
     }
     let clusters: BTreeSet<&str> = inventory.foreign.iter().map(|stored| stored.manifest.cluster.as_str()).collect();
     for cluster in clusters {
-        cli::print_error(
+        command_line::print_error(
             "warning",
             format!("{repository} has backups of cluster {cluster}. To use them, add `--from-cluster {cluster}`"),
         );
@@ -107,7 +107,7 @@ pub fn remove_backup(context: &BackupContext, name: &str) -> Result<ProgramExit>
     context.repository.remove_backup(name)?;
     print_backup_removed(name);
     if let Err(error) = context.repository.prune_binlogs() {
-        cli::print_error("warning", format!("{error:#}"));
+        command_line::print_error("warning", format!("{error:#}"));
     }
     Ok(ProgramExit::Done)
 }

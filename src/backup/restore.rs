@@ -4,8 +4,8 @@
 //! the members stopped; see [`node::coordinator::from_backup`].
 
 use anyhow::Result;
-use host::datadir_and_galera_files::DataDir;
 use host::files::sync_filesystem;
+use host::mariadbd::datadir::DataDir;
 use host::print_line;
 use node::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
 use operations::backup::coverage::BackupCoverage;

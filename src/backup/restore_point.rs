@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result, anyhow, bail};
 use galera::transaction_id::TransactionId;
+use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use operations::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use protocol::backup::manifest::StoredBackup;
 use protocol::backup::recovery_window::RecoveryWindow;
 use tooling::backup_args::RestorePointArgs;
-use tooling::progress_meter::{ProgressMeter, WorkUnit};
 
 use crate::archived_transaction::{ArchivedTransaction, read_transactions};
 use crate::repository::{BackupRepository, SegmentUnreadable};

@@ -26,12 +26,12 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use host::child_command::external_command;
 use host::config::MemberConfig;
+use host::files::safe_path::{SafeDirLookup, open_dir_safely};
 use host::log;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
-use host::safe_path::{SafeDirLookup, open_dir_safely};
-use host::startup_setup::{drop_privileges, lookup_user};
+use host::processes::child_command::external_command;
+use host::program::startup_setup::{drop_privileges, lookup_user};
 use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{self, Gid, Group, Uid, User};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use diagnostics::diagnosis::{Diagnosis, HealthClass, MemberCode, diagnose};
-use tooling::progress_meter::print_above_meter;
+use host::program::progress_meter::print_above_meter;
 
 use crate::context_and_task_lock::BackupContext;
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result, bail};
+use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::LossyUtf8Column;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 use protocol::backup::manifest::BackupManifest;
-use tooling::progress_meter::{ProgressMeter, WorkUnit};
 
 use crate::repository::CorruptBackupError;
 use crate::table_checksums::checksum_table;

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result, bail, ensure};
-use host::datadir_and_galera_files::RESTORE_DIR_SUFFIX;
 use host::mariadbd;
+use host::mariadbd::datadir::RESTORE_DIR_SUFFIX;
 use host::observe::free_disk_bytes;
+use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use operations::backup::mariabackup_log::{MariabackupSummary, parse_summary};
 use protocol::backup::manifest::BackupManifest;
 use protocol::backup::restore_rules::disk_bytes_for_restore;
-use tooling::progress_meter::{ProgressMeter, WorkUnit};
 
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};

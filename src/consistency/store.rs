@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::Result;
-use host::consistency_file::{read_consistency_status, write_consistency_status};
 use host::files::write_atomically;
+use host::state::consistency_file::{read_consistency_status, write_consistency_status};
 use protocol::types::consistency::{ConsistencyStatus, DataCheckSummary, Difference};
 use serde::{Deserialize, Serialize};
 

@@ -15,17 +15,18 @@ use protocol::types::observation::{
 };
 use protocol::types::process_and_crashes::{CrashStats, ServerProcess};
 
-use crate::bosh_delete_intent::BoshDeleteIntent;
 use crate::clock::{self, boot_id, boot_uuid, unix_time_secs};
 use crate::config::MemberConfig;
-use crate::consistency_file::read_consistency_status;
-use crate::control_socket::send_request;
-use crate::datadir_and_galera_files::DataDir;
-use crate::disk_usage::observe_disk_space;
-use crate::journal::Journal;
+use crate::files::disk_usage::observe_disk_space;
+use crate::mariadbd::datadir::DataDir;
+use crate::net::control_socket::send_request;
 use crate::processes::find_mariadbd;
-use crate::state_store::StateStore;
-use crate::{log, out_of_rotation, sql};
+use crate::state::bosh_delete_intent::BoshDeleteIntent;
+use crate::state::consistency_file::read_consistency_status;
+use crate::state::journal::Journal;
+use crate::state::out_of_rotation;
+use crate::state::state_store::StateStore;
+use crate::{log, sql};
 
 pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIdentity {
     MemberIdentity {

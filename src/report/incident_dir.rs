@@ -1,16 +1,15 @@
 //! Stores incident reports on disk: one directory per report, with limits on their number and total size.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, SystemTime};
+use std::{fs, io};
 
 use anyhow::{Context, Result, bail};
 use galera::timestamp::Timestamp;
-use host::child_command::external_command;
 use host::observe::free_disk_bytes;
+use host::processes::child_command::external_command;
 use host::random::random_uuid;
 
 const MAX_RETAINED_REPORTS: usize = 5;

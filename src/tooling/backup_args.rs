@@ -8,8 +8,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use galera::timestamp::Timestamp;
 use galera::transaction_id::TransactionId;
-
-use crate::cli::{examples, parse_timestamp};
+use host::program::command_line::{examples, parse_timestamp};
 
 /// Options that select, authenticate and decrypt the backups to read.
 #[derive(Debug, Args)]

@@ -1,4 +1,4 @@
-//! A survivor's part in the eviction of a crashed server. [`host::eviction`] describes the steps.
+//! A survivor's part in the eviction of a crashed server. [`host::mariadbd::eviction`] describes the steps.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use galera::gvwstate::SavedView;
 use host::agent_api::routes::{AcceptedResponse, EvictionBody};
-use host::{eviction, log};
+use host::log;
+use host::mariadbd::eviction;
 use serde::Serialize;
 
 use super::server::{AgentState, JsonBody};

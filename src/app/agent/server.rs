@@ -25,9 +25,10 @@ use host::agent_api::routes::{
     ReplicationCheckResponse, StartBody, StopBody, UnfenceBody,
 };
 use host::config::MemberConfig;
-use host::control_socket;
-use host::eviction::clear_completed_eviction;
-use host::{log, seed_and_heartbeat, sql};
+use host::log;
+use host::mariadbd::eviction::clear_completed_eviction;
+use host::net::control_socket;
+use host::sql::{self, heartbeat};
 use operations::global_status::GlobalStatus;
 use operations::stall_damping::WriteStallDamper;
 use protocol::log_event::LogLevel;
@@ -588,9 +589,9 @@ async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody
         let mut connection = sql::connect(&server.socket, &server.admin_user)?;
         let token = token.to_string();
         if write {
-            seed_and_heartbeat::write_heartbeat_token(&mut connection, &token)?;
+            heartbeat::write_heartbeat_token(&mut connection, &token)?;
         }
-        seed_and_heartbeat::read_heartbeat_token(&mut connection).map(|found| found == Some(token))
+        heartbeat::read_heartbeat_token(&mut connection).map(|found| found == Some(token))
     })
     .await;
     match checked {

@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig};
-use host::daemon::Daemon;
 use host::log;
-use host::startup_setup::{self, PathsToPrepare};
+use host::program::command_line::{self, DaemonArgs};
+use host::program::daemon::Daemon;
+use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
-use tooling::cli::{self, DaemonArgs};
 
 use crate::agent::config::AgentConfig;
 use crate::agent::server;
@@ -33,7 +33,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_daemon_main("galera-agent", |arguments: &Args| &arguments.daemon, run)
+    command_line::run_daemon_main("galera-agent", |arguments: &Args| &arguments.daemon, run)
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {

@@ -8,12 +8,13 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::Parser;
 use host::config::{self, ConfigError};
-use host::daemon::Daemon;
-use host::startup_setup::{self, PathsToPrepare};
-use host::{log, signals};
+use host::log;
+use host::program::command_line::{self, DaemonArgs};
+use host::program::daemon::Daemon;
+use host::program::signals;
+use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::arbitrator::ArbitratorStatus;
-use tooling::cli::{self, DaemonArgs};
 
 use crate::arbitrator::config::ArbitratorConfig;
 use crate::arbitrator::{api, supervisor};
@@ -42,7 +43,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_daemon_main("galera-arbitrator", |arguments: &Args| &arguments.daemon, run)
+    command_line::run_daemon_main("galera-arbitrator", |arguments: &Args| &arguments.daemon, run)
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use host::config::{self, BootstrapConfig};
-use host::startup_setup::{self, PathsToPrepare};
+use host::program::command_line;
+use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
-use tooling::cli;
 
 use crate::ctl::bootstrap::BootstrapArgs;
 
@@ -30,7 +30,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_main("galera-bootstrap", run)
+    command_line::run_main("galera-bootstrap", run)
 }
 
 fn run(arguments: Args) -> anyhow::Result<ProgramExit> {

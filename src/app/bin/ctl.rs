@@ -9,9 +9,9 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 use host::config::{self, ConfigError, MemberConfig};
-use host::startup_setup::{self, PathsToPrepare};
+use host::program::command_line::{self, examples};
+use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
-use tooling::cli::{self, examples};
 
 use crate::arbitrator::config::ArbitratorConfig;
 use crate::ctl::backup::BackupArgs;
@@ -185,7 +185,7 @@ enum CtlSubcommand {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_main("galera-ctl", run)
+    command_line::run_main("galera-ctl", run)
 }
 
 fn run(arguments: Args) -> Result<ProgramExit> {

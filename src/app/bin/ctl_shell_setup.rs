@@ -8,10 +8,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Command, CommandFactory, Parser};
+use host::files::safe_path::{self, SafeDirLookup};
 use host::files::write_atomically;
-use host::safe_path::{self, SafeDirLookup};
+use host::program::command_line;
 use protocol::exit_codes::ProgramExit;
-use tooling::cli;
 
 use super::ctl;
 use crate::shell_help::write_man_pages_and_completions;
@@ -37,7 +37,7 @@ enum Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_main(env!("CARGO_PKG_NAME"), |args: Args| {
+    command_line::run_main(env!("CARGO_PKG_NAME"), |args: Args| {
         match args {
             Args::Manuals { folder } => write_man_pages_and_completions(&folder, "galera-ctl", visible_ctl_command())
                 .with_context(|| format!("could not write {}", folder.display()))?,

@@ -6,12 +6,12 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig};
-use host::startup_setup::{self, PathsToPrepare};
-use host::unconfigured_job::UnconfiguredJob;
-use host::{log, startup_failure_log};
+use host::log;
+use host::program::startup_setup::{self, PathsToPrepare};
+use host::program::unconfigured_job::UnconfiguredJob;
+use host::program::{command_line, startup_failure_log};
 use node::bosh_hooks::{drain, unconfigured};
 use protocol::exit_codes::ProgramExit;
-use tooling::cli;
 
 /// BOSH drain hook: checks that the cluster can do without this member, asks galera-start to stop mariadbd gracefully,
 /// and waits until it has exited.
@@ -36,7 +36,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    let arguments = match cli::parse_args::<Args>() {
+    let arguments = match command_line::parse_args::<Args>() {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
@@ -57,7 +57,7 @@ pub fn main() -> ExitCode {
         // Print this last, and only on success: BOSH treats an integer on stdout as success, whatever the exit code.
         println!("0");
     }
-    cli::print_error_and_get_exit_code("galera-drain", result)
+    command_line::print_error_and_get_exit_code("galera-drain", result)
 }
 
 fn drop_root(config: &MemberConfig) -> Result<()> {

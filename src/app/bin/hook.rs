@@ -6,18 +6,18 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use clap::{Parser, Subcommand};
 use host::agent_api::client::AgentClient;
-use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::{self, MemberConfig, SeedConfig};
-use host::mariadbd::CancellableJobProgress;
-use host::startup_setup::PathsToPrepare;
-use host::unconfigured_job::UnconfiguredJob;
-use host::{log, print_line, startup_setup, version_checks_and_upgrade};
+use host::mariadbd::{CancellableJobProgress, upgrade};
+use host::program::command_line;
+use host::program::startup_setup::{self, PathsToPrepare};
+use host::program::unconfigured_job::UnconfiguredJob;
+use host::state::bosh_delete_intent::BoshDeleteIntent;
+use host::{log, print_line};
 use node::bosh_hooks::leave_gate::LeaveGate;
 use node::bosh_hooks::{leave_refusal, post_stop, unconfigured};
 use node::supervisor;
 use operations::cluster_name_check::check_cluster_name;
 use protocol::exit_codes::ProgramExit;
-use tooling::cli;
 
 use crate::option_check::{self, ensure_my_cnf_valid_for_11_8};
 use crate::{post_deploy, post_start};
@@ -51,7 +51,7 @@ enum BoshHook {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_main("galera-hook", |arguments: Args| run(&arguments))
+    command_line::run_main("galera-hook", |arguments: Args| run(&arguments))
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
@@ -75,7 +75,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &required_paths)?;
     match arguments.hook {
         BoshHook::PreStart => {
-            version_checks_and_upgrade::ensure_no_downgrade(&config)?;
+            upgrade::ensure_no_downgrade(&config)?;
             ensure_my_cnf_valid_for_11_8(&config)?;
             option_check::ensure_options_accepted(&config)?;
             if let Err(refusal) = check_cluster_name(&config.cluster.name, &AgentClient::poll_peers(&config, false)) {

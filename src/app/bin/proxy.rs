@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Parser;
-use host::daemon::Daemon;
 use host::processes::find_top_level_process;
-use host::startup_setup::{self, PathsToPrepare};
-use host::unconfigured_job::UnconfiguredJob;
-use host::{config, log, open_file_limit};
+use host::program::command_line::{self, DaemonArgs};
+use host::program::daemon::Daemon;
+use host::program::open_file_limit;
+use host::program::startup_setup::{self, PathsToPrepare};
+use host::program::unconfigured_job::UnconfiguredJob;
+use host::{config, log};
 use protocol::exit_codes::ProgramExit;
-use tooling::cli::{self, DaemonArgs};
 
 use crate::proxy::config::ProxyConfig;
 use crate::proxy::peer_acl::PeerAclUpdater;
@@ -53,7 +54,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_daemon_main("galera-proxy", |arguments: &Args| &arguments.daemon, run)
+    command_line::run_daemon_main("galera-proxy", |arguments: &Args| &arguments.daemon, run)
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {

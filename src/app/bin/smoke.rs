@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use host::config;
-use host::startup_setup::{self, PathsToPrepare};
+use host::program::command_line;
+use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
-use tooling::cli;
 
 use crate::smoke;
 use crate::smoke::config::SmokeConfig;
@@ -28,7 +28,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_main("galera-smoke", |arguments: Args| run(&arguments))
+    command_line::run_main("galera-smoke", |arguments: Args| run(&arguments))
 }
 
 fn run(arguments: &Args) -> anyhow::Result<ProgramExit> {

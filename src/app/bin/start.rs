@@ -5,13 +5,14 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig, SeedConfig};
-use host::daemon::Daemon;
-use host::{log, open_file_limit, startup_setup};
+use host::log;
+use host::program::command_line::{self, DaemonArgs};
+use host::program::daemon::Daemon;
+use host::program::{open_file_limit, startup_setup};
 use node::bosh_hooks::unconfigured;
 use node::supervisor;
 use protocol::exit_codes::ProgramExit;
 use report::pre_bootstrap_recorder::FullReportRecorder;
-use tooling::cli::{self, DaemonArgs};
 
 /// Supervises this VM's mariadbd: starts it without risking committed data, monitors it, and stops it.
 ///
@@ -29,7 +30,7 @@ struct Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_daemon_main("galera-start", |arguments: &Args| &arguments.daemon, run)
+    command_line::run_daemon_main("galera-start", |arguments: &Args| &arguments.daemon, run)
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {

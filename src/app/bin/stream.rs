@@ -4,9 +4,9 @@ use std::io::{stdin, stdout};
 use std::process::ExitCode;
 
 use clap::Parser;
-use host::sst_compress_and_repair;
+use host::mariadbd::sst_stream;
+use host::program::command_line;
 use protocol::exit_codes::ProgramExit;
-use tooling::cli;
 
 /// Compresses or decompresses an SST stream from standard input to standard output.
 ///
@@ -21,10 +21,10 @@ enum Args {
 }
 
 pub fn main() -> ExitCode {
-    cli::run_main("galera-stream", |arguments: Args| {
+    command_line::run_main("galera-stream", |arguments: Args| {
         match arguments {
-            Args::Pack => sst_compress_and_repair::compress(stdin().lock(), stdout().lock())?,
-            Args::Unpack => sst_compress_and_repair::decompress_and_repair(stdin().lock(), stdout().lock())?,
+            Args::Pack => sst_stream::compress(stdin().lock(), stdout().lock())?,
+            Args::Unpack => sst_stream::decompress_and_repair(stdin().lock(), stdout().lock())?,
         }
         Ok(ProgramExit::Done)
     })

@@ -4,8 +4,8 @@ use std::os::unix::process::CommandExt;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use host::child_command::own_program_command;
 use host::config::ConfigError;
+use host::processes::child_command::own_program_command;
 use protocol::exit_codes::ProgramExit;
 use tooling::backup_args::{BackupCommand, BackupSourceArgs};
 

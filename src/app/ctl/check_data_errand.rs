@@ -4,8 +4,8 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use host::child_command::own_program_command;
 use host::config::{self, Config, MemberConfig};
+use host::processes::child_command::own_program_command;
 use protocol::exit_codes::ProgramExit;
 use serde::Deserialize;
 

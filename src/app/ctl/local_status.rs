@@ -4,9 +4,9 @@
 use anyhow::{Context, Result};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use host::mariadbd::CancellableJobProgress;
+use host::mariadbd::{CancellableJobProgress, offline_position};
 use host::processes::find_mariadbd;
-use host::{observe, offline_position, print_line};
+use host::{observe, print_line};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::{Observation, SupervisorPhase, SupervisorPollResult};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};

@@ -25,13 +25,12 @@ pub mod vm_checks;
 
 use std::time::{Duration, SystemTime};
 
+use ::report::member::DEFAULT_REPORT_WINDOW;
 use clap::Args;
 use galera::timestamp::Timestamp;
 use host::config::ConfigError;
+use host::program::command_line::{find_member, parse_duration, parse_timestamp};
 use protocol::types::cluster_topology::ClusterTopology;
-use tooling::cli::{find_member, parse_duration, parse_timestamp};
-
-use ::report::member::DEFAULT_REPORT_WINDOW;
 
 /// The `--json` option of a command that has no other options.
 #[derive(Debug, Clone, Copy, Default, Args)]

@@ -4,8 +4,8 @@ use std::os::unix::process::CommandExt;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use host::child_command::external_command;
 use host::config::MemberConfig;
+use host::processes::child_command::external_command;
 use protocol::exit_codes::ProgramExit;
 
 /// Arguments of `galera-ctl sql`.

@@ -11,13 +11,14 @@ use host::agent_api::proxy_drain::{
     wait_for_proxies_until, wait_for_proxy_statuses, wait_for_successor, with_members_draining,
 };
 use host::config::MemberConfig;
-use host::{out_of_rotation, print_line};
+use host::print_line;
+use host::program::command_line::{examples, find_member, parse_duration};
+use host::state::out_of_rotation;
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
-use tooling::cli::{examples, find_member, parse_duration};
 
 use super::LocalMemberArgs;
 

@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use host::agent_api::tls::{build_server_config, validate_tls_files};
-use host::cert_reload::CertificateWatcher;
 use host::config::ListenTls;
+use host::net::cert_reload::CertificateWatcher;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;

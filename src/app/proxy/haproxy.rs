@@ -9,9 +9,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use host::child_command::external_command;
+use host::net::unix_connect::connect_with_timeout;
+use host::processes::child_command::external_command;
 use host::processes::{ProcessHandle, find_top_level_process};
-use host::unix_connect::connect_with_timeout;
 
 use super::config::ProxyConfig;
 use super::haproxy_state::{HaproxySnapshot, parse_haproxy_state, parse_saturated_frontends};

@@ -8,9 +8,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use host::dns::resolve_blocking;
 use host::files::{read_if_exists, write_atomically};
 use host::log;
+use host::net::dns::resolve_blocking;
 
 use super::config::{PeerProxy, ProxyConfig};
 use super::haproxy;

@@ -9,10 +9,11 @@ use anyhow::{Context, Result, bail};
 use futures_util::future::join_all;
 use host::agent_api::routes::INSTANCE_ID_HEADER;
 use host::agent_api::tls::install_crypto_provider;
-use host::cert_reload::CertificateWatcher;
 use host::files::{read_if_exists, write_atomically};
+use host::log;
+use host::net::cert_reload::CertificateWatcher;
 use host::processes::ProcessHandle;
-use host::{log, signals};
+use host::program::signals;
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 

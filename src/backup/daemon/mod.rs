@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
+use host::state::backup_status_file;
 use host::{clock, log};
 use operations::backup::binlog_chain::BinlogSegment;
 use operations::backup::retention::is_in_future;
@@ -24,7 +25,6 @@ use protocol::backup::recovery_window::RecoveryWindow;
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
-use tooling::backup_status_file;
 
 use crate::binlog_archive;
 use crate::context_and_task_lock::BackupContext;

@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use galera::timestamp::Timestamp;
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
-use host::child_command::own_program_command;
+use host::processes::child_command::own_program_command;
 use host::{clock, log, sql};
 use operations::backup::coverage::BackupCoverage;
 use protocol::backup::manifest::StoredBackup;

@@ -8,14 +8,14 @@ use std::os::fd::AsFd;
 use std::process::Stdio;
 
 use anyhow::{Context, Result};
+use host::program::progress_meter::ProgressMeter;
+use host::sql::unsupported_tables::find_non_innodb_tables;
 use host::sql::{LossyUtf8Column, quote_literal};
 use mysql::prelude::Queryable;
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::unsupported_tables::TableCountWithExamples;
 use tooling::backup_args::RestorePointArgs;
-use tooling::progress_meter::ProgressMeter;
-use tooling::unsupported_tables::find_non_innodb_tables;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::KillOnDropChild;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use host::program::startup_setup::ensure_disk_mounted;
 use host::random::random_uuid;
-use host::startup_setup::ensure_disk_mounted;
 
 use super::{ObjectStorage, ObjectUpload};
 use crate::io_guards_and_hashing::{ensure_disk_reserve, run_with_stall_timeout};

@@ -21,8 +21,8 @@ use super::connection_pool::{self, PoolKey};
 use super::routes::{self, ARBITRATOR, AcceptedResponse, ErrorResponse};
 use super::tls;
 use crate::config::{AgentClientConfig, AgentClientTls, MemberConfig, Secret};
-use crate::dns::{self, ResolveError};
-use crate::ports::probe_port_async;
+use crate::net::dns::{self, ResolveError};
+use crate::net::ports::probe_port_async;
 
 impl AgentClient {
     /// Fetches each member's maintenance records concurrently. The results are in the order of `members`.

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::cert_reload::hash_files;
 use crate::config::AgentClientTls;
+use crate::net::cert_reload::hash_files;
 
 /// Time after which a connection is replaced, because only a handshake detects an expired certificate.
 const MAX_AGE: Duration = Duration::from_secs(60);

@@ -13,7 +13,7 @@ use protocol::types::cluster_topology::{ClusterTopology, Member};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
-use crate::safe_path;
+use crate::files::safe_path;
 
 /// Invalid configuration or operator input. The program exits with code 2 and changes nothing.
 #[derive(Debug)]
@@ -252,7 +252,7 @@ pub struct MariaDbConfig {
     pub tls: Vec<ListenTls>,
 }
 
-/// The `extra_port` that `my.cnf` configures; see [`crate::admin_port`].
+/// The `extra_port` that `my.cnf` configures; see [`crate::sql::admin_port`].
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdminPortConfig {

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use host::config::MemberConfig;
-use host::daemon::Daemon;
 use host::processes::find_mariadbd;
+use host::program::daemon::Daemon;
 use protocol::exit_codes::ProgramExit;
 
 use super::{POLL_INTERVAL, ThrottledWaitLogger};

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use host::bosh_delete_intent::BoshDeleteIntent;
 use host::mariadbd::wait_for_exit;
 use host::processes::{ProcessHandle, find_mariadbd};
-use host::unconfigured_job::UnconfiguredJob;
+use host::program::unconfigured_job::UnconfiguredJob;
+use host::state::bosh_delete_intent::BoshDeleteIntent;
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::leave_with_unreadable_config::{UnconfiguredMember, check_unconfigured_leave};

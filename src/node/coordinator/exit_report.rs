@@ -1,7 +1,7 @@
 //! Converts the coordinator's outcome into an exit code and a message, and runs the hooks that report it.
 
 use anyhow::Result;
-use host::operator_hooks::OperatorHookKind;
+use host::processes::operator_hooks::OperatorHookKind;
 use protocol::coordinator::{
     AttemptOutcome, Coordinator, CoordinatorMode, CoordinatorOutcome, FENCE_LEASE, JoinFailure, MAX_ATTEMPTS,
     RetryCause,

@@ -12,12 +12,11 @@ use std::fmt::Display;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::IncidentRecorder;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use galera::position::Position;
 use host::agent_api::coordinator_commands::send_member_command;
 use host::config::MemberConfig;
-use host::control_socket::send_request;
+use host::net::control_socket::send_request;
 use host::random::random_uuid;
 use host::{log, print_line};
 use protocol::backup::restore_rules::{
@@ -42,7 +41,7 @@ use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use super::fence::FenceClient;
 use super::output::{describe_member_activity, following_coordinator_message};
 use super::progress::ProgressReporter;
-use super::{BootstrapExitReport, CoordinatorRuntime};
+use super::{BootstrapExitReport, CoordinatorRuntime, IncidentRecorder};
 
 /// Delay between polls while waiting for an operation in progress on a member.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

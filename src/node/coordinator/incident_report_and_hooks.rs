@@ -12,7 +12,7 @@ use anyhow::Result;
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
 use host::log;
-use host::operator_hooks::{self, OperatorHookKind};
+use host::processes::operator_hooks::{self, OperatorHookKind};
 use protocol::coordinator::{BootstrapAttempt, CommandResult, FENCE_RENEWAL_INTERVAL};
 use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof};
 use protocol::types::cluster_topology::ClusterTopology;

@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::Instant;
 
-use host::operator_output::LINE_INTERVAL;
+use host::program::operator_output::LINE_INTERVAL;
 use host::{log, print_line};
 use protocol::terminal_text::wrap_indented;
 

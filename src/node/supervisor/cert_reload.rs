@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use host::agent_api::tls;
-use host::cert_reload::CertificateWatcher;
 use host::config::{ListenTls, MemberConfig};
+use host::net::cert_reload::CertificateWatcher;
 use host::sql;
 use mysql::prelude::Queryable;
 

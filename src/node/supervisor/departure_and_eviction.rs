@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, PeerDepartedBody};
-use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::MemberConfig;
-use host::eviction::request_eviction;
 use host::log;
+use host::mariadbd::eviction::request_eviction;
+use host::state::bosh_delete_intent::BoshDeleteIntent;
 use protocol::supervisor::event::ServerEvent;
 use protocol::types::cluster_topology::Member;
 

@@ -4,11 +4,12 @@ use std::sync::atomic::Ordering;
 
 use galera::log_markers::is_state_transfer_required;
 use galera::wsrep::WsrepStatus;
-use host::datadir_and_galera_files::{DataDir, RESTORE_DIR_SUFFIX};
-use host::disk_usage::observe_disk_space;
+use host::files::disk_usage::observe_disk_space;
+use host::mariadbd::datadir::{DataDir, RESTORE_DIR_SUFFIX};
+use host::net::ports;
 use host::observe::observe_files_and_processes;
-use host::state_store::StateStore;
-use host::{clock, log, mariadbd, ports, processes};
+use host::state::state_store::StateStore;
+use host::{clock, log, mariadbd, processes};
 use protocol::supervisor::event::{LocalSnapshot, PollSnapshot, ServerSample, StoredMemberState, UnsupervisedServer};
 use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPollResult, SupervisorStatus};

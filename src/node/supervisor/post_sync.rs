@@ -6,9 +6,10 @@ use galera::gvwstate::SavedView;
 use galera::log_markers::last_bootstrap_position;
 use host::agent_api::client::AgentClient;
 use host::config::{self, MemberConfig, SeedConfig};
-use host::datadir_and_galera_files::DataDir;
-use host::seed_and_heartbeat::{self, AppliedSeedDigest};
-use host::{mariadbd, sql, version_checks_and_upgrade};
+use host::mariadbd::datadir::DataDir;
+use host::mariadbd::{self, upgrade};
+use host::sql;
+use host::sql::seed::{self, AppliedSeedDigest};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::AppliedBeforeViewCheckpoint;
 use protocol::supervisor::event::{PrimaryOriginFindings, ServerEvent};
@@ -62,7 +63,7 @@ fn take_apply_checkpoint(config: &MemberConfig, datadir: &DataDir) -> Option<App
 }
 
 pub(super) fn upgrade_system_tables(server: &ServerHandle) -> ServerEvent {
-    let result = version_checks_and_upgrade::upgrade_system_tables(&server.config, &server.upgrade_progress);
+    let result = upgrade::upgrade_system_tables(&server.config, &server.upgrade_progress);
     ServerEvent::PostSyncFinished(PostSyncResult::Upgraded(result.map_err(error_text)))
 }
 
@@ -76,8 +77,7 @@ fn apply_seed_file(config: &MemberConfig) -> Result<Vec<String>> {
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
         .context("could not connect to mariadbd for seeding")?;
     let known = AppliedSeedDigest::load(&config.paths.state_dir, &config.paths.seed_file)?;
-    let changed =
-        seed_and_heartbeat::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
+    let changed = seed::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
     known.mark_applied()?;
     Ok(changed)
 }

@@ -7,8 +7,8 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use host::config::MemberConfig;
-use host::datadir_and_galera_files::DataDir;
-use host::disk_usage::{BINLOG_PREFIX, readable_entries};
+use host::files::disk_usage::{BINLOG_PREFIX, readable_entries};
+use host::mariadbd::datadir::DataDir;
 use nix::sys::statvfs::statvfs;
 use protocol::types::disk_usage::DiskUsage;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use host::clock;
 use host::config::MemberConfig;
-use host::journal::Journal;
+use host::state::journal::Journal;
 use operations::journal_stats::compute_journal_stats;
 use operations::sst_and_oom_events::{SstAndOomDetector, SstOrOomEvent};
 use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURED_EVENT};

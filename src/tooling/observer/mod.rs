@@ -18,14 +18,16 @@ use galera::log_markers::{LogMarker, log_markers_of_last_run, tables_with_missin
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
+use host::clock;
 use host::config::{ConfigError, MemberConfig};
-use host::datadir_and_galera_files::DataDir;
-use host::disk_usage::observe_disk_space;
-use host::journal::Journal;
+use host::files::disk_usage::observe_disk_space;
+use host::mariadbd::datadir::DataDir;
 use host::mariadbd::{error_log_size_bytes, read_error_log_from};
+use host::net::ports;
 use host::observe::{free_disk_bytes, observe_files_and_processes, try_poll_supervisor};
 use host::sql::SqlProberWithFallbackConnection;
-use host::{clock, ports};
+use host::state::backup_status_file;
+use host::state::journal::Journal;
 use operations::global_status::GlobalStatus;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::Member;
@@ -42,7 +44,6 @@ use self::table_monitor::TableMonitor;
 use self::write_stalls::{
     STALL_THRESHOLD, WriteStallContext, WriteStallDetector, count_client_sessions, query_metadata_locks,
 };
-use crate::backup_status_file;
 
 /// Galera's default port for incremental state transfers.
 const IST_PORT: u16 = 4568;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use host::ports::probe_port;
+use host::net::ports::probe_port;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerPortProbes;
 

@@ -5,12 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use host::config::MariaDbConfig;
-use host::datadir_and_galera_files::DataDir;
-use host::{log, sql};
+use host::log;
+use host::mariadbd::datadir::DataDir;
+use host::sql::{self, unsupported_tables};
 use protocol::state::DatadirFingerprint;
 use protocol::types::unsupported_tables::UnsupportedTables;
-
-use crate::unsupported_tables;
 
 /// Minimum interval between the agent's schema scans, and the usual one unless there are thousands of tables.
 const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);

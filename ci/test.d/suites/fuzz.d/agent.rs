@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use app::agent::config::AgentConfig;
 use app::agent::server;
 use host::config::MemberConfig;
-use host::control_socket;
+use host::net::control_socket;
 use protocol::types::control::{ControlReply, ControlRequest};
 use serde_json::json;
 

@@ -11,6 +11,7 @@ use host::agent_api::routes::{self, AcceptedResponse, MaintenanceOverrideBody, M
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
+use host::program::command_line::find_member;
 use protocol::exit_codes::ProgramExit;
 use protocol::maintenance::{
     ActionInitiator, COOLDOWN_POLLS, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
@@ -24,7 +25,6 @@ use protocol::types::maintenance::{
     UnfinishedOperation,
 };
 use protocol::types::observation::PeerStatus;
-use tooling::cli::find_member;
 
 use super::output::member_lists::{self, MemberAcknowledgement};
 use super::output::{self, MaintenanceChangeRefused};

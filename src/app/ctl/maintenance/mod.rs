@@ -15,10 +15,10 @@ use galera::timestamp::Timestamp;
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
+use host::program::command_line::{self, examples, print_error};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
-use tooling::cli::{self, examples, print_error};
 
 use self::enable_and_disable::{EnableMaintenanceRequest, MaintenanceController};
 use super::JsonArgs;
@@ -71,10 +71,10 @@ struct MaintenanceOnArgs {
     #[arg(long)]
     owner: Option<String>,
     /// Expected duration of the maintenance, such as 30m or 2h; defaults to 2h
-    #[arg(long = "for", value_name = "DURATION", value_parser = cli::parse_duration)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = command_line::parse_duration)]
     duration: Option<Duration>,
     /// Expected end of the maintenance, such as 2026-11-21T08:30 (UTC)
-    #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp, conflicts_with = "duration")]
+    #[arg(long, value_name = "TIME", value_parser = command_line::parse_timestamp, conflicts_with = "duration")]
     until: Option<Timestamp>,
     /// Turn maintenance mode on even if that leaves a running operation unfinished
     #[arg(long)]

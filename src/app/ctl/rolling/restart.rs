@@ -8,12 +8,12 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::{coordinator_commands, proxy_drain};
 use host::config::MemberConfig;
 use host::print_line;
+use host::program::command_line::find_member;
 use protocol::coordinator::{FENCE_LEASE, MemberCommand};
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::switchover::agreed_writer_index;
 use protocol::types::observation::PeerStatus;
-use tooling::cli::find_member;
 
 use super::{POLL_INTERVAL, RollingMemberOperation};
 use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};

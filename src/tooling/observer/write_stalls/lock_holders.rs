@@ -3,7 +3,7 @@
 //! The `metadata_lock_info` plugin lists held locks but not requested ones, so a holder is certain only if no other
 //! explanation remains.
 
-use host::processlist::{METADATA_LOCK_WAIT_STATE, ProcesslistSession};
+use host::sql::processlist::{METADATA_LOCK_WAIT_STATE, ProcesslistSession};
 use operations::lock_holder_kill::IDLE_LOCK_TIMEOUT;
 
 /// Metadata lock modes taken by `LOCK TABLES ... READ` and `LOCK TABLES ... WRITE`.

@@ -9,8 +9,8 @@ mod lock_holders;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use host::processlist::{ISOLATION_WAIT_STATE, METADATA_LOCK_WAIT_STATE, ProcesslistSession};
 use host::sql::LossyUtf8Column;
+use host::sql::processlist::{ISOLATION_WAIT_STATE, METADATA_LOCK_WAIT_STATE, ProcesslistSession};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::types::observation::WriteStall;
@@ -160,7 +160,7 @@ pub fn query_metadata_locks(connection: &mut Conn) -> mysql::Result<Vec<Metadata
 #[cfg(test)]
 mod tests {
     use galera::table_test::check_all_rows;
-    use host::processlist::SYSTEM_USER;
+    use host::sql::processlist::SYSTEM_USER;
 
     use super::*;
 

@@ -15,12 +15,12 @@ use galera::timestamp::{Timestamp, format_duration_ms};
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepStatus;
 use galera::wsrep_recover_and_gcache::{RecoveredPosition, parse_gcache_state_uuid, parse_recovered_position};
-use host::bosh_delete_intent::BoshDeleteIntent;
+use host::state::bosh_delete_intent::BoshDeleteIntent;
 use host::clock::BootInstant;
 use host::config::MemberPaths;
-use host::datadir_and_galera_files::DataDir;
-use host::journal::Journal;
-use host::state_store::StateStore;
+use host::mariadbd::datadir::DataDir;
+use host::state::journal::Journal;
+use host::state::state_store::StateStore;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 
 const KINDS: &[&str] = &[

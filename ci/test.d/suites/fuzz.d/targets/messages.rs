@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use fuzz::{assert_json_round_trip, cluster, disk, lossy_text, mutate, split_input};
 use host::agent_api::routes;
-use host::control_socket;
+use host::net::control_socket;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 use protocol::types::arbitrator::ArbitratorStatus;
 use protocol::types::control::{ControlReply, ControlRequest};

@@ -8,13 +8,15 @@ use std::time::Duration;
 
 use clap::{Args, Parser};
 use galera::timestamp::Timestamp;
-use host::config::ConfigError;
-use host::daemon::Daemon;
-use host::unconfigured_job::UnconfiguredJob;
-use host::{print_line, startup_failure_log};
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
 use protocol::types::cluster_topology::{ClusterTopology, Member, join_names};
+
+use super::daemon::Daemon;
+use super::startup_failure_log;
+use super::unconfigured_job::UnconfiguredJob;
+use crate::config::ConfigError;
+use crate::print_line;
 
 /// Command-line options shared by all daemons that run under monit.
 #[derive(Debug, Args)]

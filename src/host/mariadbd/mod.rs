@@ -1,5 +1,11 @@
 //! Runs `mariadbd`, as a server or for position recovery, and reads its error log.
 
+pub mod datadir;
+pub mod eviction;
+pub mod offline_position;
+pub mod sst_stream;
+pub mod upgrade;
+
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -19,14 +25,14 @@ use nix::unistd::Pid;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::types::observation::StartMode;
 
-use crate::admin_port;
-use crate::child_command::mariadb_command;
+use self::datadir::DataDir;
 use crate::config::MemberConfig;
-use crate::datadir_and_galera_files::DataDir;
-use crate::dns;
 use crate::files::remove_durably;
 use crate::log;
+use crate::net::dns;
+use crate::processes::child_command::mariadb_command;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
+use crate::sql::admin_port;
 
 /// Starts the `mariadbd` server in its own process group, so that it can be killed together with its SST scripts and
 /// does not receive terminal signals.
@@ -426,7 +432,7 @@ mod tests {
 
     /// Returns a member configuration rooted in `dir`, with the script `mariadbd` as its server.
     fn test_config(dir: &Path, mariadbd: &str) -> MemberConfig {
-        let golden = include_str!("../../spec/golden/member.json").replace("/var/vcap", &dir.display().to_string());
+        let golden = include_str!("../../../spec/golden/member.json").replace("/var/vcap", &dir.display().to_string());
         fs::write(dir.join("member.yml"), golden).unwrap();
         let mut config: MemberConfig = config::load(&dir.join("member.yml")).unwrap();
         config.mariadb.program = dir.join("mariadbd");

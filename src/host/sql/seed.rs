@@ -8,12 +8,10 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 use sha1::{Digest, Sha1};
 
+use super::heartbeat::HEARTBEAT_DATABASE;
 use crate::config::{SeedConfig, SeedUser, SeedUserRole};
 use crate::files::{read_if_exists, write_atomically};
 use crate::sql::{LossyUtf8Column, quote_identifier, quote_literal};
-
-/// This release's own database. Its `heartbeat` table is used to check that writes replicate to every member.
-const HEARTBEAT_DATABASE: &str = "mariadb_galera";
 
 /// Records which `seed.yml` this member last applied. During a rolling deploy, a member that restarts with the old
 /// configuration must not revert the new passwords.
@@ -198,23 +196,6 @@ fn has_global_privileges(granted: &[String], privileges: &[&str]) -> bool {
         let grant = line.strip_prefix("GRANT ").and_then(|rest| rest.split_once(" ON *.* TO "));
         grant.is_some_and(|(grant, _)| has(grant))
     })
-}
-
-/// Writes a token to the heartbeat table, for the other members to read back as a replication check.
-pub fn write_heartbeat_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
-    connection.exec_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
-}
-
-/// Commits a dummy transaction, so that InnoDB and the binlog of every member record a seqno. Uses `UUID()` because an
-/// unchanged row is not logged.
-pub fn commit_marker_transaction(connection: &mut Conn) -> mysql::Result<()> {
-    connection.query_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
-}
-
-/// Reads the heartbeat token, after waiting for this member to apply all earlier cluster commits.
-pub fn read_heartbeat_token(connection: &mut Conn) -> mysql::Result<Option<String>> {
-    connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
-    connection.query_first(format!("SELECT token FROM {HEARTBEAT_DATABASE}.heartbeat WHERE id = 1"))
 }
 
 #[cfg(test)]

@@ -18,10 +18,10 @@ use galera::wsrep::WsrepStatus;
 use protocol::rules::eviction::{EvictionRefused, ViewMembership, check_eviction};
 use protocol::types::cluster_topology::Member;
 
+use super::datadir::DataDir;
 use crate::agent_api::client::AgentClient;
 use crate::agent_api::routes::{self, AcceptedResponse, EvictionBody};
 use crate::config::MemberConfig;
-use crate::datadir_and_galera_files::DataDir;
 use crate::files::{read_if_exists, write_atomically};
 use crate::sql::{self, SqlProberWithFallbackConnection};
 

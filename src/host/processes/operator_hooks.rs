@@ -15,9 +15,10 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use crate::child_command::external_command;
+use super::child_command::external_command;
 use crate::config::OperatorHooksConfig;
-use crate::{log, safe_path};
+use crate::files::safe_path;
+use crate::log;
 
 /// The event that triggers an operator hook. Each event has its own hook directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,9 +7,10 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use host::operator_output::LINE_INTERVAL;
 use protocol::format::{format_approx_duration, format_bytes};
 use protocol::terminal_text::{TERMINAL_WIDTH, sanitize_for_terminal, wrap_indented};
+
+use super::operator_output::LINE_INTERVAL;
 
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 /// Time before the meter first estimates the remaining time. The speed of the first seconds says little about the rest.

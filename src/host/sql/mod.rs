@@ -1,6 +1,12 @@
 //! SQL access to the local server over its Unix socket, or over the [`admin_port`] while clients hold all connections.
 //! Each operation opens a new connection and has a timeout.
 
+pub mod admin_port;
+pub mod heartbeat;
+pub mod processlist;
+pub mod seed;
+pub mod unsupported_tables;
+
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -14,8 +20,7 @@ use mysql::prelude::{FromValue, Queryable};
 use mysql::{Conn, OptsBuilder};
 use protocol::types::observation::SqlProbe;
 
-use crate::admin_port;
-use crate::processlist::ProcesslistSession;
+use self::processlist::ProcesslistSession;
 
 /// Timeout for each read or write on a SQL connection.
 pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
@@ -408,7 +413,7 @@ pub fn classify_error(error: &mysql::Error) -> SqlProbe {
 }
 
 /// Quotes text as a SQL string literal, for statements that cannot take parameters. The session must not use
-/// `NO_BACKSLASH_ESCAPES`; [`crate::seed_and_heartbeat`] ensures that.
+/// `NO_BACKSLASH_ESCAPES`; [`self::seed`] ensures that.
 pub fn quote_literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
@@ -455,7 +460,7 @@ mod tests {
     fn full_backlog_times_out_and_later_probes_fail_fast() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mysqld.sock");
-        let listener = crate::unix_connect::tests::listener_with_full_backlog(&path);
+        let listener = crate::net::unix_connect::tests::listener_with_full_backlog(&path);
         let started_at = Instant::now();
         assert_eq!(probe_server(&path, "x").0, SqlProbe::TimedOut);
         assert!(started_at.elapsed() < 2 * CONNECT_TIMEOUT, "{:?}", started_at.elapsed());

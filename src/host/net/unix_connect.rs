@@ -19,7 +19,7 @@ pub fn connect_with_timeout(path: &Path, timeout: Duration) -> std::io::Result<U
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use std::time::Instant;
 
     use super::*;

@@ -19,10 +19,10 @@ use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use rustix::process::{getpriority_process, setpriority_process};
 
-use crate::child_command::own_program_command;
 use crate::files::write_atomically;
 use crate::log;
 use crate::processes::ProcessHandle;
+use crate::processes::child_command::own_program_command;
 
 /// Environment variable that marks the detached background process.
 const DETACHED_ENV_VAR: &str = "MARIADB_GALERA_DETACHED";

@@ -16,13 +16,13 @@ use nix::fcntl::OFlag;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Gid, Uid, User, fchown};
 
-use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
+use crate::files::safe_path::{self, SafeDirLookup};
 use crate::files::{rename_durably, sync_filesystem};
 use crate::log;
 use crate::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use crate::observe::free_disk_bytes;
-use crate::safe_path::{self, SafeDirLookup};
+use crate::processes::child_command::mariadb_command;
 
 pub fn lookup_user(name: &str) -> Result<User> {
     User::from_name(name)

@@ -13,8 +13,8 @@ use anyhow::{Context, Result};
 use protocol::types::control::{ControlReply, ControlRequest};
 use serde::{Deserialize, Serialize};
 
+use super::unix_connect::connect_with_timeout;
 use crate::files;
-use crate::unix_connect::connect_with_timeout;
 
 const MAX_LINE_BYTES: u64 = 1024 * 1024;
 /// Timeout for connecting to the control socket, and for each read and write.
@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn request_times_out_when_backlog_is_full() {
         let dir = tempfile::tempdir().unwrap();
-        let _full = crate::unix_connect::tests::listener_with_full_backlog(&socket_path(dir.path()));
+        let _full = crate::net::unix_connect::tests::listener_with_full_backlog(&socket_path(dir.path()));
         let started_at = std::time::Instant::now();
         assert!(send_request(dir.path(), &ControlRequest::Status).is_err());
         assert!(started_at.elapsed() < 2 * IO_TIMEOUT, "{:?}", started_at.elapsed());

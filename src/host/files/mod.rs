@@ -1,5 +1,8 @@
 //! Crash-safe file operations: a crash at any point leaves either the old or the new content.
 
+pub mod disk_usage;
+pub mod safe_path;
+
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;

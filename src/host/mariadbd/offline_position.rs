@@ -10,12 +10,12 @@ use protocol::state::MemberState;
 use protocol::types::datadir::DatadirState;
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
+use super::datadir::DataDir;
+use super::upgrade::ensure_no_downgrade;
 use crate::clock::boot_uuid;
 use crate::config::MemberConfig;
-use crate::datadir_and_galera_files::DataDir;
 use crate::log;
 use crate::mariadbd::{self, CancellableJobProgress};
-use crate::version_checks_and_upgrade::ensure_no_downgrade;
 
 /// Inspects the data directory of a stopped server and determines its position. This can take as long as InnoDB
 /// recovery, and returns early if `progress` is canceled.

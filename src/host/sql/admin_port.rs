@@ -15,11 +15,11 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use mysql::{OptsBuilder, SslOpts};
 
+use super::seed::native_password_hash;
 use crate::agent_api::tls::install_crypto_provider;
 use crate::config::{AdminPortConfig, MariaDbConfig};
 use crate::files::write_atomically;
 use crate::random::random_uuid;
-use crate::seed_and_heartbeat::native_password_hash;
 use crate::sql::quote_literal;
 
 /// The loopback address, the only host from which the administrative port's account can log in.

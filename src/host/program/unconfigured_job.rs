@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use super::daemon::Daemon;
+use super::{startup_failure_log, startup_setup};
 use crate::config::ConfigError;
-use crate::daemon::Daemon;
-use crate::{startup_failure_log, startup_setup};
 
 const BOSH_ROOT: &str = "/var/vcap";
 /// Unix user of every job's processes.

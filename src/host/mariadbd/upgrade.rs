@@ -12,11 +12,11 @@ use galera::release_series::ReleaseSeries;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use crate::child_command::mariadb_command;
+use super::datadir::DataDir;
 use crate::config::MemberConfig;
-use crate::datadir_and_galera_files::DataDir;
 use crate::mariadbd::read_server_version;
-use crate::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
+use crate::processes::child_command::mariadb_command;
+use crate::sql::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
 use crate::{log, processes};
 

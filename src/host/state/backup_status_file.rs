@@ -6,9 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use host::clock::BootInstant;
-use host::files::write_atomically;
 use protocol::backup::member_status::MemberBackupStatus;
+
+use crate::clock::BootInstant;
+use crate::files::write_atomically;
 
 /// Interval at which the backup daemon rewrites its status file.
 pub const STATUS_WRITE_INTERVAL: Duration = Duration::from_secs(1);

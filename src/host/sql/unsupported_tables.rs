@@ -4,11 +4,13 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 
-use host::datadir_and_galera_files::DataDir;
-use host::sql::{self, LossyUtf8Column};
+use crate::sql;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
+
+use super::LossyUtf8Column;
+use crate::mariadbd::datadir::DataDir;
 
 /// SQL query that lists InnoDB tables without a primary key or usable unique key, for which InnoDB creates
 /// `GEN_CLUST_INDEX`. Sequences have that index too, and are excluded by `DICT_TF_MASK_NO_ROLLBACK`. A `#` starts a

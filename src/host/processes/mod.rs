@@ -1,6 +1,9 @@
 //! Finds, measures and kills processes through `/proc`. Pid files are not used: one can be stale, or missing while the
 //! process runs.
 
+pub mod child_command;
+pub mod operator_hooks;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
@@ -216,7 +219,7 @@ pub fn find_top_level_process(program: &str, file: &Path) -> Option<ProcessHandl
 /// Kills every instance of `program` that was started with `--socket=<socket>` or with the option file for that server's
 /// administrative port, and its process group. Returns whether any was found.
 pub fn kill_clients_of_socket(program: &Path, socket: &Path) -> bool {
-    let option_file = crate::admin_port::option_file_path(socket);
+    let option_file = crate::sql::admin_port::option_file_path(socket);
     let wanted = [format!("--socket={}", socket.display()), format!("--defaults-file={}", option_file.display())];
     let uses_socket = |pid: &i32| {
         read_cmdline(*pid).is_some_and(|a| {

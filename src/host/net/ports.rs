@@ -10,7 +10,7 @@ use protocol::types::observation::PortProbe;
 use rustix::net::sockopt::{Timeout, set_socket_linger, set_socket_timeout, set_tcp_quickack};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, socket_with};
 
-use crate::dns;
+use super::dns;
 
 /// Returns the TCP ports that have a listener on this VM, from `/proc/net`.
 pub fn listening_tcp_ports() -> BTreeSet<u16> {

@@ -14,8 +14,8 @@ use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Gid, Uid, fchown};
 use protocol::log_event::LogLevel;
 
+use crate::files::safe_path::{self, SafeDirLookup};
 use crate::log;
-use crate::safe_path::{self, SafeDirLookup};
 
 const SYSLOG_SOCKET: &str = "/dev/log";
 /// Syslog priority for facility daemon (3) and severity error (3).

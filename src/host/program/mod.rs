@@ -1,0 +1,11 @@
+//! What every program needs around its work: arguments, privileges, signals, output, and running under monit.
+
+pub mod command_line;
+pub mod daemon;
+pub mod open_file_limit;
+pub mod operator_output;
+pub mod progress_meter;
+pub mod signals;
+pub mod startup_failure_log;
+pub mod startup_setup;
+pub mod unconfigured_job;

@@ -1,0 +1,24 @@
+//! The heartbeat table, through which a write can be followed to the other members and into the binlog.
+
+use mysql::Conn;
+use mysql::prelude::Queryable;
+
+/// This release's own database. Its `heartbeat` table is used to check that writes replicate to every member.
+pub(super) const HEARTBEAT_DATABASE: &str = "mariadb_galera";
+
+/// Writes a token to the heartbeat table, for the other members to read back as a replication check.
+pub fn write_heartbeat_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
+    connection.exec_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
+}
+
+/// Commits a dummy transaction, so that InnoDB and the binlog of every member record a seqno. Uses `UUID()` because an
+/// unchanged row is not logged.
+pub fn commit_marker_transaction(connection: &mut Conn) -> mysql::Result<()> {
+    connection.query_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
+}
+
+/// Reads the heartbeat token, after waiting for this member to apply all earlier cluster commits.
+pub fn read_heartbeat_token(connection: &mut Conn) -> mysql::Result<Option<String>> {
+    connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
+    connection.query_first(format!("SELECT token FROM {HEARTBEAT_DATABASE}.heartbeat WHERE id = 1"))
+}

@@ -1,0 +1,8 @@
+//! The files outside the data directory in which a member's programs keep state and pass it to each other.
+
+pub mod backup_status_file;
+pub mod bosh_delete_intent;
+pub mod consistency_file;
+pub mod journal;
+pub mod out_of_rotation;
+pub mod state_store;

@@ -41,7 +41,7 @@ RSpec.describe 'the agent API', type: :cluster do
   end
 
   it 'serves exactly the documented routes' do
-    files = %w[app/agent/server host/agent_api/routes consistency/data_check/api consistency/definitions/mod consistency/errand_election]
+    files = %w[agent/server host/agent_api/routes consistency/data_check/api consistency/definitions/mod consistency/errand_election]
     source = files.map { |file| File.read(File.join(RELEASE_DIR, "src/#{file}.rs")) }.join
     served = source.scan(%r{"(/[a-z0-9_/-]*)"}).flatten.uniq - ['/v1/arbitrator']
     expect(served).to match_array(api['paths'].keys)

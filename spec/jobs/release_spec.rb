@@ -126,7 +126,7 @@ RSpec.describe 'The release', type: :rendering do
     end
 
     it 'contain every program that a script or configuration file refers to' do
-      bins = ['mariadb-galera', *read('src/app/main.rs').scan(/^    \("(galera-[a-z]+)", /).flatten]
+      bins = ['mariadb-galera', *read('src/cli/main.rs').scan(/^    \("(galera-[a-z]+)", /).flatten]
       named = jobs.keys.flat_map { |job| files_of(job).values.join.scan(%r{/var/vcap/packages/mariadb-galera/bin/([\w-]+)}).flatten }
       expect(named.uniq - bins).to eq([])
       packaging = read('packages/mariadb/packaging')

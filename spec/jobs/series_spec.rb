@@ -11,8 +11,8 @@ RSpec.describe 'job mariadb: the series property', type: :rendering do
     end
   end
 
-  it 'matches the removed options in src/operations/removed_options.rs against both servers', :mariadb_11_8 do
-    fatal, ignored = %w[FATAL_OPTIONS IGNORED_OPTIONS].map { |list| File.read(File.join(RELEASE_DIR, 'src/operations/removed_options.rs'))[/const #{list}.*?\];/m].scan(/"(\w+)"/).flatten }
+  it 'matches the removed options in src/supervisor/deploy_checks/removed_options.rs against both servers', :mariadb_11_8 do
+    fatal, ignored = %w[FATAL_OPTIONS IGNORED_OPTIONS].map { |list| File.read(File.join(RELEASE_DIR, 'src/supervisor/deploy_checks/removed_options.rs'))[/const #{list}.*?\];/m].scan(/"(\w+)"/).flatten }
     help = lambda do |series, *options|
       server = "#{Lab::Series.named(series).usr}/sbin/mariadbd"
       Dir.mktmpdir { |dir| Open3.capture2e(server, '--no-defaults', "--datadir=#{dir}", *options.map { |o| "--#{o}=1" }, '--verbose', '--help') }

@@ -82,7 +82,7 @@ RSpec.describe 'Package', :packages do
         end
       when 'mariadb-galera'
         it 'contains only the executable, a working link for each program, man pages and completions' do
-          programs = File.read(File.join(RELEASE_DIR, 'src/app/main.rs')).scan(/^    \("(galera-[a-z]+)", /).flatten
+          programs = File.read(File.join(RELEASE_DIR, 'src/cli/main.rs')).scan(/^    \("(galera-[a-z]+)", /).flatten
           manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh)\b}) }
           expect(manuals).to include('share/man/man1/galera-ctl.1', 'share/bash-completion/completions/galera-ctl.bash')
           expect(rest).to match_array(['share', 'bin', 'bin/mariadb-galera', *programs.map { |b| "bin/#{b}" }])

@@ -22,7 +22,7 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
   def touch(path) = write(path, "#{File.read(File.join(@root, path))}\n")
   def fingerprint(name = 'mariadb-galera') = Release::Package.new(name, @root).fingerprint
 
-  %w[src/workspace.toml src/Cargo.lock src/cargo-build.sh src/app/Cargo.toml src/app/main.rs src/protocol/lib.rs
+  %w[src/workspace.toml src/Cargo.lock src/cargo-build.sh src/cli/Cargo.toml src/cli/main.rs src/protocol/lib.rs
      packages/mariadb-galera/packaging blobs/mariadb-galera/crates.tar].each do |file|
     it "changes when #{file} is modified" do
       expect { touch(file) }.to(change { fingerprint })

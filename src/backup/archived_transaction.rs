@@ -6,11 +6,11 @@ use std::io::Read;
 use anyhow::{Result, ensure};
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid, TransactionId};
-use operations::backup::binlog::{BinlogEventRole, TransactionCounter};
-use operations::backup::binlog_chain::BinlogSegment;
 
+use crate::binlog::{BinlogEventRole, TransactionCounter};
 use crate::binlog_reader::BinlogReader;
 use crate::row_changes::{RowChangeCounter, TableChange};
+use crate::rules::binlog_chain::BinlogSegment;
 
 /// A transaction or DDL statement read from an archived binlog segment. Never holds column values.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,8 +13,8 @@ use protocol::backup::manifest::BackupTrigger;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
-use tooling::backup_args::RestorePointArgs;
 
+use crate::args::RestorePointArgs;
 use crate::context_and_task_lock::BackupContext;
 use crate::create;
 use crate::restore::{print_refusal, restore_cluster};

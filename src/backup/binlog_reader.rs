@@ -3,9 +3,8 @@
 use std::io::{self, BufRead, BufReader, Read, Write};
 
 use anyhow::{Context, Result, ensure};
-use operations::backup::binlog::{
-    BINLOG_MAGIC, BinlogEventHeader, BinlogEventRole, EVENT_HEADER_BYTES, TransactionAssembler,
-};
+
+use crate::binlog::{BINLOG_MAGIC, BinlogEventHeader, BinlogEventRole, EVENT_HEADER_BYTES, TransactionAssembler};
 
 /// Number of bytes of a binlog event's body that are buffered to classify the event.
 const EVENT_PREFIX_BYTES: u64 = 4096;

@@ -19,9 +19,9 @@ use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::quote_literal;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
-use operations::backup::binlog::BINLOG_MAGIC;
 
 use crate::archived_transaction::read_transactions;
+use crate::binlog::BINLOG_MAGIC;
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::DiskReserveWriter;
 use crate::relay_log::{RelayLogWriter, parse_applied_count};

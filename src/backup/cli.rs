@@ -14,8 +14,8 @@ use host::program::open_file_limit;
 use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::backup::manifest::BackupTrigger;
 use protocol::exit_codes::ProgramExit;
-use tooling::backup_args::{BackupCommand, BackupSourceArgs};
 
+use crate::args::{BackupCommand, BackupSourceArgs};
 use crate::bbr::{self, BbrScript};
 use crate::config::BackupConfig;
 use crate::context_and_task_lock::BackupContext;

@@ -14,9 +14,11 @@
 //! | Explaining waits and failures | `server_wait_reporter`, `tool_errors` |
 
 pub mod archived_transaction;
+pub mod args;
 mod authenticated_frames;
 pub mod authentication;
 pub mod bbr;
+pub mod binlog;
 mod binlog_archive;
 mod binlog_reader;
 mod binlog_replay;
@@ -30,6 +32,7 @@ mod io_guards_and_hashing;
 pub mod list_and_remove;
 pub mod list_transactions;
 mod local_binlog;
+pub mod mariabackup_log;
 pub mod output;
 mod relay_log;
 pub mod repository;

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use anyhow::{Result, ensure};
 use host::print_line;
 use host::program::command_line;
-use operations::backup::coverage::BackupCoverage;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest::StoredBackup;
 use protocol::backup::restore_rules::current_state_uuid_candidates;
@@ -19,6 +18,7 @@ use crate::output::json::{backup_to_json, recovery_window_to_json};
 use crate::output::{
     format_authentication_warning, print_backup_removed, print_wrapped, render_backup_entry, render_recovery_window,
 };
+use crate::rules::coverage::BackupCoverage;
 
 /// Warns on stderr if another member reports a backup that this member cannot read. By default, each member stores
 /// backups on its own disk.

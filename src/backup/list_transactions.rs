@@ -5,9 +5,9 @@ use galera::timestamp::Timestamp;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
-use tooling::backup_args::TransactionsArgs;
 
 use crate::archived_transaction::ArchivedTransaction;
+use crate::args::TransactionsArgs;
 use crate::context_and_task_lock::BackupContext;
 use crate::output::json::transaction_to_json;
 use crate::output::print_wrapped;

@@ -10,10 +10,10 @@ use galera::transaction_id::BinlogCommitId;
 use host::log;
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use operations::backup::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
-use operations::backup::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
 
+use crate::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
 use crate::binlog_reader::BinlogReader;
+use crate::rules::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
 
 /// A byte range in one of the member's binlog files.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,10 +8,8 @@ use std::io::{BufWriter, IntoInnerError, Read, Seek, SeekFrom, Write};
 
 use anyhow::{Context, Result, ensure};
 use galera::transaction_id::{BinlogCommitId, Gtid};
-use operations::backup::binlog::{
-    BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, EVENT_HEADER_BYTES, TransactionCounter,
-};
 
+use crate::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, EVENT_HEADER_BYTES, TransactionCounter};
 use crate::binlog_reader::BinlogReader;
 use crate::io_guards_and_hashing::DiskReserveWriter;
 use crate::repository::CHUNK_BYTES;

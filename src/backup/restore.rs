@@ -1,25 +1,25 @@
 //! Restores the whole cluster to a backup or a point in time.
 //!
 //! The slow and failure-prone steps run first, in a staging directory, while the cluster keeps serving. Only then are
-//! the members stopped; see [`node::coordinator::from_backup`].
+//! the members stopped; see [`supervisor::coordinator::from_backup`].
 
 use anyhow::Result;
 use host::files::sync_filesystem;
 use host::mariadbd::datadir::DataDir;
 use host::print_line;
-use node::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
-use operations::backup::coverage::BackupCoverage;
 use protocol::backup::member_status::BackupTask;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use report::pre_bootstrap_recorder::FullReportRecorder;
-use tooling::backup_args::RestoreArgs;
+use supervisor::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
 
+use crate::args::RestoreArgs;
 use crate::context_and_task_lock::BackupContext;
 use crate::output::print_wrapped;
 use crate::output::restore_preview::{RestorePreview, restore_proof_text};
 use crate::restore_point::{RestorePoint, recovery_request};
+use crate::rules::coverage::BackupCoverage;
 use crate::scratch_server::assign_new_state_uuid;
 use crate::unpack_and_prepare::ensure_same_release_series;
 use crate::unpack_command::unpack_and_replay_to_restore_point;

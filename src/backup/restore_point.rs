@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::{Context, Result, anyhow, bail};
 use galera::transaction_id::TransactionId;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
-use operations::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use protocol::backup::manifest::StoredBackup;
 use protocol::backup::recovery_window::RecoveryWindow;
-use tooling::backup_args::RestorePointArgs;
 
 use crate::archived_transaction::{ArchivedTransaction, read_transactions};
+use crate::args::RestorePointArgs;
 use crate::repository::{BackupRepository, SegmentUnreadable};
+use crate::rules::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use crate::rules::recovery_target::{
     ArchiveEnd, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable, TransactionsAroundId,
     backups_beyond, earliest_recovery_time, segment_spans, window_beyond_binlogs, window_that_reaches_further,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::io::{self, BufRead};
 
-use operations::backup::binlog::TABLE_MAP_EVENT;
+use crate::binlog::TABLE_MAP_EVENT;
 
 /// Size of the CRC32 that ends every event. Binlogs without checksums are not archived.
 const CHECKSUM_BYTES: u64 = 4;

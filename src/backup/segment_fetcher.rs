@@ -9,11 +9,11 @@ use std::path::Path;
 use std::thread::JoinHandle;
 
 use anyhow::{Context, Result, anyhow};
-use operations::backup::binlog::BINLOG_MAGIC;
-use operations::backup::binlog_chain::BinlogSegment;
 
+use crate::binlog::BINLOG_MAGIC;
 use crate::io_guards_and_hashing::{DiskReserveWriter, enlarge_pipe_buffer};
 use crate::repository::{BackupRepository, CHUNK_BYTES};
+use crate::rules::binlog_chain::BinlogSegment;
 
 /// Number of segments that are downloaded at the same time.
 const PARALLEL_DOWNLOADS: usize = 16;

@@ -6,8 +6,8 @@ use protocol::backup::abandoned_branch::AbandonedBranch;
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::wrap_indented;
-use tooling::backup_args::RestorePointArgs;
 
+use crate::args::RestorePointArgs;
 use crate::binlog_replay::replay_binlogs;
 use crate::context_and_task_lock::BackupContext;
 use crate::output::restore_preview::render_further_window_note;

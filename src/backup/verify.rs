@@ -3,7 +3,6 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
-use operations::backup::coverage::BackupCoverage;
 use protocol::backup::manifest::{StoredBackup, VerificationResult};
 use protocol::backup::member_status::BackupTask;
 use protocol::backup::recovery_window::WindowBreak;
@@ -13,6 +12,7 @@ use crate::context_and_task_lock::BackupContext;
 use crate::output::print_wrapped;
 use crate::repository::CorruptBackupError;
 use crate::restore_point::select_backup;
+use crate::rules::coverage::BackupCoverage;
 use crate::rules::recovery_target::RecoveryTarget;
 use crate::rules::task_assignment_and_schedule::select_verifier;
 use crate::run_or_follow_task::run_or_follow_task;

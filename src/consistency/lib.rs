@@ -3,14 +3,12 @@
 //!
 //! - [`definitions`]: continuously compares tables, views, triggers, routines, events, accounts and grants.
 //! - [`data_check`]: compares rows, on request and on a schedule.
-//! - [`events`]: runs each scheduled event on exactly one member.
 //! - [`schedule`], [`errand_election`]: decide when and on which member a data check runs.
 //! - [`store`]: persists the differences.
 
 pub mod data_check;
 pub mod definitions;
 pub mod errand_election;
-pub mod events;
 pub mod schedule;
 pub mod store;
 mod view_guard;

@@ -7,7 +7,7 @@
 //! observe (I/O) -> member observations -> rules (pure) -> commands -> execute (I/O) -> observe again
 //! ```
 //!
-//! The `node` crate runs this code against real servers, and the `model` crate model-checks the same code.
+//! The `supervisor` crate runs this code against real servers, and the `model` crate model-checks the same code.
 //!
 //! # Safety
 //!

@@ -35,9 +35,8 @@ use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
-use protocol::types::observation::PeerStatus;
+use protocol::types::observation::{Observation, PeerStatus};
 use serde_json::{Value, json};
-use tooling::observer::MemberObserver;
 
 use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::incident_summary::{IncidentSummary, render_connectivity_matrix};
@@ -58,9 +57,17 @@ pub struct IncidentReporter<'a> {
     pub member_timeout: Duration,
     /// Description of who requested the report, shown in its header.
     pub requested_by: String,
-    /// Configuration of the member on this VM, if any. That member is read directly if its agent fails.
-    pub local_member: Option<&'a MemberConfig>,
+    /// The member on this VM, if any. That member is read directly if its agent fails.
+    pub local_member: Option<LocalMember<'a>>,
     pub masker: SecretMasker,
+}
+
+/// The member on the VM that collects a report.
+#[derive(Clone, Copy)]
+pub struct LocalMember<'a> {
+    pub config: &'a MemberConfig,
+    /// Observes the member as its agent would. Returns `None` on failure.
+    pub observe: fn(&MemberConfig) -> Option<Observation>,
 }
 
 /// Result of collecting an incident report: its directory, the members' status, and what is missing per member.
@@ -92,7 +99,7 @@ impl IncidentReporter<'_> {
             &mut |m, chunk| writer.write_chunk(&m.name, chunk),
         );
         for (name, reason) in failed {
-            let own = self.local_member.filter(|own| own.instance == name);
+            let own = self.local_member.filter(|own| own.config.instance == name);
             writer.record_missing(&name, format!("files from the agent: {reason}"));
             if let Some(own) = own {
                 self.collect_locally(own, &mut writer, &mut peers);
@@ -107,8 +114,8 @@ impl IncidentReporter<'_> {
     }
 
     /// Collects the local member's part of the report directly, as a fallback if its agent does not answer.
-    fn collect_locally(&self, own: &MemberConfig, writer: &mut ReportFileWriter, peers: &mut [PeerStatus]) {
-        let observed = MemberObserver::from_config(own.clone()).map(|observer| observer.observe()).ok();
+    fn collect_locally(&self, local: LocalMember, writer: &mut ReportFileWriter, peers: &mut [PeerStatus]) {
+        let (own, observed) = (local.config, (local.observe)(local.config));
         let observation = observed.as_ref().and_then(|o| serde_json::to_value(o).ok());
         let collector = MemberReportCollector { config: own, observation, config_dirs: Vec::new(), scope: self.scope };
         let (name, mut write_error) = (own.instance.clone(), None);

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Result;
 use galera::timestamp::Timestamp;
-use node::coordinator::{IncidentRecorder, IncidentReportRequest};
+use supervisor::coordinator::{IncidentRecorder, IncidentReportRequest};
 
 use crate::member::{DEFAULT_REPORT_WINDOW, ReportWindowAndLimit, SecretMasker};
 use crate::{IncidentReporter, UNPACKED_FILES, incident_dir};

@@ -15,8 +15,6 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::state::backup_status_file;
 use host::{clock, log};
-use operations::backup::binlog_chain::BinlogSegment;
-use operations::backup::retention::is_in_future;
 use protocol::backup::manifest::StoredBackup;
 use protocol::backup::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
@@ -28,6 +26,8 @@ use protocol::types::observation::PeerStatus;
 
 use crate::binlog_archive;
 use crate::context_and_task_lock::BackupContext;
+use crate::rules::binlog_chain::BinlogSegment;
+use crate::rules::retention::is_in_future;
 use crate::rules::task_assignment_and_schedule::should_archive_binlogs;
 use crate::storage::config::StorageConfig;
 

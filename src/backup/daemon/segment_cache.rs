@@ -1,7 +1,7 @@
 //! The daemon's copy of the list of archived binlog segments. A week of binlogs can have 60,000 segments, which are too
 //! many to list in every poll.
 
-use operations::backup::binlog_chain::BinlogSegment;
+use crate::rules::binlog_chain::BinlogSegment;
 
 /// Number of segments that the daemon lists per poll, on average. An object store returns this many keys per request,
 /// so segments cost about one request per poll.

@@ -1,13 +1,13 @@
 //! The `--json` output of `galera-ctl backup`. Times are RFC 3339 in UTC.
 
 use galera::timestamp::Timestamp;
-use operations::backup::coverage::BackupReach;
 use protocol::backup::manifest::{StoredBackup, VerificationResult};
 use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 use serde_json::{Value, json};
 
 use crate::archived_transaction::ArchivedTransaction;
 use crate::row_changes::TableChange;
+use crate::rules::coverage::BackupReach;
 
 pub fn recovery_window_to_json(window: &RecoveryWindow) -> Value {
     json!({

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use galera::uuid::Uuid;
 use host::print_line;
-use operations::backup::coverage::BackupReach;
 use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
@@ -15,6 +14,7 @@ use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::archived_transaction::ArchivedTransaction;
+use crate::rules::coverage::BackupReach;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
 use crate::table_checks::format_table_list;
 

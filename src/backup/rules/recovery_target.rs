@@ -7,11 +7,11 @@ use std::ops::RangeInclusive;
 
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, TransactionId};
-use operations::backup::binlog_chain::BinlogSegment;
-use operations::backup::coverage::BackupCoverage;
 use protocol::backup::manifest::{BackupChainPosition, BackupManifest, StoredBackup};
 use protocol::backup::recovery_window::RecoveryWindow;
 
+use super::binlog_chain::BinlogSegment;
+use super::coverage::BackupCoverage;
 use crate::archived_transaction::ArchivedTransaction;
 
 /// The point in time at which a restore stops applying binlogs.

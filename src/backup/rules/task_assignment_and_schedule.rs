@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
-use operations::backup::retention::is_in_future;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest::{BackupManifest, BackupTrigger, StoredBackup};
 use protocol::backup::member_status::{
@@ -18,6 +17,8 @@ use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::types::observation::{Observation, PeerStatus};
+
+use super::retention::is_in_future;
 
 /// The reason why no member can take a backup at the moment.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,11 +14,6 @@ use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid};
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
-use operations::backup::binlog::BinlogTransaction;
-use operations::backup::binlog_chain::{
-    BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain, segments_to_replay,
-};
-use operations::backup::retention::expired_backups;
 use protocol::backup::manifest::{
     BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult,
 };
@@ -32,10 +27,15 @@ use protocol::fixtures::*;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 
+use super::binlog_chain::{
+    BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain, segments_to_replay,
+};
+use super::retention::expired_backups;
 use super::task_assignment_and_schedule::{
     AssignedTaskProgress, DueTask, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks,
     is_restore_running, select_backup_source, select_verifier, should_archive_binlogs,
 };
+use crate::binlog::BinlogTransaction;
 
 /// Returns the timestamp of transaction `n`. In these tests, `n` is also its GTID sequence number and its seqno.
 fn time(n: u64) -> Timestamp {

@@ -15,8 +15,8 @@ use mysql::prelude::Queryable;
 use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::unsupported_tables::TableCountWithExamples;
-use tooling::backup_args::RestorePointArgs;
 
+use crate::args::RestorePointArgs;
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::KillOnDropChild;
 use crate::output::{format_non_innodb_warning, print_wrapped};

@@ -1,4 +1,4 @@
-//! The agent's HTTP(S) API: its wire format and its client. The server is in the `app` crate.
+//! The agent's HTTP(S) API: its wire format and its client. The server is in the `agent` crate.
 //!
 //! - Wire format: [`routes`].
 //! - Client side: [`client`], [`coordinator_commands`], [`proxy_drain`] (moving clients off a member).

@@ -1,4 +1,4 @@
-//! The recovery window: the period to which the cluster can be restored. `operations::backup::coverage` computes it.
+//! The recovery window: the period to which the cluster can be restored. `backup::rules::coverage` computes it.
 
 use std::fmt::{self, Display};
 

@@ -88,7 +88,7 @@ pub enum HealthState {
 
 impl HealthState {
     /// Returns true if writes hang or fail although Galera reports a healthy node. These states can flap; see
-    /// `operations::stall_damping`.
+    /// `super::stall_damping`.
     pub fn is_write_impaired(&self) -> bool {
         matches!(self, HealthState::WritesStalled(_) | HealthState::DiskFault(_))
     }

@@ -19,13 +19,13 @@
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
 //! - [`arbitrator`]: when `garbd` starts and stops.
 //!
-//! Rules for client traffic: [`health`], [`switchover`].
+//! Rules for client traffic: [`health`], [`stall_damping`], [`switchover`].
 //!
 //! Members whose data differs: [`data_rank`], [`repair`].
 //!
 //! Disk space: [`full_disks`], [`binlog_limit`].
 //!
-//! Rules for deploy checks, planned changes and monitoring are in the `operations` crate.
+//! Planned restarts: [`rolling_work`].
 
 pub mod arbitrator;
 pub mod binlog_limit;
@@ -45,5 +45,7 @@ pub mod position;
 pub mod primary_component;
 pub mod primary_origin;
 pub mod repair;
+pub mod rolling_work;
+pub mod stall_damping;
 pub mod start_decision;
 pub mod switchover;

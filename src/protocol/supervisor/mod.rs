@@ -1,7 +1,7 @@
 //! The supervisor: a pure state machine that starts, watches and stops one member's `mariadbd`.
 //!
 //! [`Supervisor::handle`] takes a [`SupervisorEvent`] and the current time, and returns [`SupervisorCommand`]s. The
-//! `node` crate executes them and passes their results back as events.
+//! `supervisor` crate executes them and passes their results back as events.
 //!
 //! ```text
 //! Preparing <-----------------------+

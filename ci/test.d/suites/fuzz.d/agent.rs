@@ -6,8 +6,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use app::agent::config::AgentConfig;
-use app::agent::server;
+use agent::config::AgentConfig;
+use agent::server;
 use host::config::MemberConfig;
 use host::net::control_socket;
 use protocol::types::control::{ControlReply, ControlRequest};

@@ -6,7 +6,7 @@ use diagnostics::diagnosis::diagnose;
 use diagnostics::status_page::overview::ClusterOverview;
 use diagnostics::status_page::status_screen::render_status_screen;
 use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage};
-use operations::post_start::{check_post_start, startup_progress_marker};
+use supervisor::deploy_checks::readiness::{check_post_start, startup_progress_marker};
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::arbitrator::decide_arbitrator_action;
 use protocol::rules::bootstrap::plan::{expected_joiners, plan_bootstrap};

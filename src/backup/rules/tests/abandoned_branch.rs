@@ -1,12 +1,12 @@
 //! Tests of restores and recovery windows whose binlogs pass the start of a later epoch.
 
-use operations::backup::coverage::BackupCoverage;
 use protocol::backup::abandoned_branch::AbandonedBranch;
 use protocol::backup::recovery_window::WindowBreak;
 use protocol::state::MemberStateFields;
 use protocol::types::epoch::Epoch;
 
 use super::*;
+use crate::rules::coverage::BackupCoverage;
 
 #[test]
 fn commits_since_a_fork_count_as_discarded() {

@@ -1,18 +1,17 @@
 //! Tests of recovery targets: the choice of the backup, and the transactions that are applied to it.
 
 use galera::transaction_id::TransactionId;
-use operations::backup::binlog::TransactionCounter;
 use proptest::prelude::*;
 
 use super::*;
 use crate::archived_transaction::ArchivedTransaction;
-use crate::rules::recovery_target::RecoveryTarget::{Backup, BeforeTransaction, EndOfLogs, Time, Transaction};
+use crate::binlog::TransactionCounter;
+use crate::rules::recovery_target::RecoveryTarget::{self, Backup, BeforeTransaction, EndOfLogs, Time, Transaction};
 use crate::rules::recovery_target::TargetUnreachable::{
-    ArchiveGap, BeforeBackup, BeyondArchive, DivergedChain, NoSuchTransaction, NothingToSkip,
+    self, ArchiveGap, BeforeBackup, BeyondArchive, DivergedChain, NoSuchTransaction, NothingToSkip,
 };
 use crate::rules::recovery_target::{
-    ArchiveEnd, RecoveryRequest, RecoveryTarget, ReplayPlanner, TargetUnreachable, TransactionsAroundId, segment_spans,
-    window_beyond_binlogs,
+    ArchiveEnd, RecoveryRequest, ReplayPlanner, TransactionsAroundId, segment_spans, window_beyond_binlogs,
 };
 
 fn id(text: &str) -> TransactionId {

@@ -1,14 +1,13 @@
 //! Tests of the recovery window, of the backups that it triggers, and of wrong clocks.
 
 use galera::transaction_id::TransactionId;
-use operations::backup::coverage::BackupCoverage;
+use proptest::prelude::*;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest::{ReplayFailure, ReplayRecord};
 use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
 
-use proptest::prelude::*;
-
 use super::*;
+use crate::rules::coverage::BackupCoverage;
 use crate::rules::recovery_target::{RecoveryRequest, RecoveryTarget};
 
 /// Builds segments from a list such as `1-3 3-5`. A leading `b` puts a segment into a second chain.

@@ -2,9 +2,9 @@
 
 #![no_main]
 
-use app::agent::config::AgentConfig;
-use app::arbitrator::config::ArbitratorConfig;
-use app::proxy::config::ProxyConfig;
+use agent::config::AgentConfig;
+use cli::arbitrator::config::ArbitratorConfig;
+use proxy::config::ProxyConfig;
 use fuzz::{SECRET, disk, mutate, split_input};
 use host::config::{BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, load};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};

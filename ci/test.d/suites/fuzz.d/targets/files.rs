@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use app::proxy::haproxy_state;
+use proxy::haproxy_state;
 use fuzz::{assert_json_round_trip, disk, lossy_text, mutate, split_input};
 use galera::grastate::Grastate;
 use galera::gvwstate::SavedView;

@@ -1,0 +1,234 @@
+//! Background thread that polls all agents every ten seconds and diagnoses the cluster, for metrics and the status
+//! page. A diagnosis change that two consecutive polls confirm is journaled and passed to the operator's hooks.
+//!
+//! The thread's only action on the database is to kill an idle session whose table lock blocks the whole cluster; see
+//! [`lock_holder_kill`].
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant, SystemTime};
+
+use anyhow::Result;
+use diagnostics::diagnosis::{ClusterCode, Diagnosis, HealthClass, diagnose};
+use host::agent_api::client::AgentClient;
+use host::config::MemberConfig;
+use host::processes::operator_hooks::{self, OperatorHookKind};
+use host::state::journal::Journal;
+use host::{log, sql};
+use protocol::log_event::LogLevel;
+use protocol::maintenance::ClusterMaintenance;
+use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
+use protocol::types::observation::{PeerStatus, PollResult};
+use serde_json::json;
+
+use super::idle_sessions::kill_session_if_idle;
+use super::server::ObservationSnapshot;
+use crate::lock_holder_kill;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Shorter poll interval, used while a new diagnosis awaits confirmation by a second poll.
+const CONFIRMATION_INTERVAL: Duration = Duration::from_secs(5);
+/// Time after the agent starts during which no diagnosis change is reported, because the first polls are unreliable.
+const STARTUP_GRACE_PERIOD: Duration = Duration::from_secs(10);
+
+/// The result of one poll of all members.
+#[derive(Debug)]
+pub(super) struct DiagnosedClusterPoll {
+    pub(super) diagnosis: Diagnosis,
+    pub(super) peers: Vec<PeerStatus>,
+    pub(super) wall_time: SystemTime,
+    pub(super) polled_at: Instant,
+    /// Start time of the poll if it found another member healthy and able to write; otherwise `None`.
+    pub(super) peer_served_at: Option<Instant>,
+    /// Number of members whose agent answered, including this one.
+    pub(super) reachable_count: usize,
+    pub(super) diagnosis_changes: u64,
+    pub(super) hook_failures: u64,
+    /// Duration of the supervisor's last graceful shutdown.
+    pub(super) last_leave_duration: Option<Duration>,
+}
+
+/// The latest cluster poll, shared between threads. `None` until the first poll completes.
+pub(super) type SharedClusterPoll = Arc<Mutex<Option<Arc<DiagnosedClusterPoll>>>>;
+
+pub(super) fn latest_poll(shared: &SharedClusterPoll) -> Option<Arc<DiagnosedClusterPoll>> {
+    shared.lock().ok()?.clone()
+}
+
+/// Starts the cluster polling thread. `own` supplies the local member's latest observation.
+pub(super) fn spawn_cluster_poller(
+    config: MemberConfig,
+    health_policy: HealthPolicy,
+    own: impl Fn() -> Option<Arc<ObservationSnapshot>> + Send + 'static,
+) -> Result<SharedClusterPoll> {
+    let shared = SharedClusterPoll::default();
+    let thread_shared = Arc::clone(&shared);
+    std::thread::Builder::new().name("cluster-poller".into()).spawn(move || {
+        let mut poller = ClusterPoller {
+            journal: Journal::for_agent(&config.paths.state_dir),
+            config,
+            health_policy,
+            confirmed_code: None,
+            previous_code: None,
+            diagnosis_changes: 0,
+            hook_failures: Arc::default(),
+            started_at: Instant::now(),
+        };
+        loop {
+            let pause = poller.poll_cluster(&thread_shared, &own);
+            std::thread::sleep(pause);
+        }
+    })?;
+    Ok(shared)
+}
+
+struct ClusterPoller {
+    config: MemberConfig,
+    health_policy: HealthPolicy,
+    journal: Journal,
+    /// The last diagnosis code on which two consecutive polls agreed.
+    confirmed_code: Option<ClusterCode>,
+    previous_code: Option<ClusterCode>,
+    diagnosis_changes: u64,
+    hook_failures: Arc<AtomicU64>,
+    started_at: Instant,
+}
+
+impl ClusterPoller {
+    /// Polls all members once and publishes the result. Returns the delay until the next poll.
+    fn poll_cluster(
+        &mut self,
+        shared: &SharedClusterPoll,
+        own: &impl Fn() -> Option<Arc<ObservationSnapshot>>,
+    ) -> Duration {
+        let Ok((me, others)) = self.config.self_and_peers() else { return POLL_INTERVAL };
+        let (agents, timeout) = (&self.config.agents, self.config.timeouts.agent);
+        let started_at = Instant::now();
+        let mut peers =
+            AgentClient::new(agents, timeout, self.config.mariadb.galera_port).poll_cached_observations(&others);
+        let serves =
+            |peer: &PeerStatus| peer.observation().is_some_and(|o| is_healthy_and_unimpaired(o, self.health_policy));
+        let peer_served_at = peers.iter().any(serves).then_some(started_at);
+        let own = own();
+        peers.push(match &own {
+            Some(own) => PeerStatus::from_observation(me, own.observation.clone()),
+            None => {
+                let reason = "the local agent has no recent observation of this member".to_owned();
+                PeerStatus::from_poll_result(me, PollResult::InvalidResponse(reason))
+            }
+        });
+        let config_index =
+            |peer: &PeerStatus| self.config.cluster.members.iter().position(|m| m.name == peer.member.name);
+        peers.sort_by_key(config_index);
+        let diagnosis = diagnose(&self.config.cluster, &peers);
+        let code = diagnosis.code;
+        let agreed = self.previous_code == Some(code) && self.started_at.elapsed() > STARTUP_GRACE_PERIOD;
+        if agreed && self.confirmed_code != Some(code) {
+            self.on_diagnosis_changed(&diagnosis);
+        }
+        self.previous_code = Some(code);
+        let in_maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation))
+            .active_for_member(&self.config.instance)
+            .is_some();
+        let poll = DiagnosedClusterPoll {
+            peer_served_at,
+            wall_time: SystemTime::now(),
+            reachable_count: peers.iter().filter(|v| v.observation().is_some()).count(),
+            polled_at: Instant::now(),
+            diagnosis_changes: self.diagnosis_changes,
+            hook_failures: self.hook_failures.load(Ordering::Relaxed),
+            last_leave_duration: Journal::in_dir(&self.config.paths.state_dir).last_shutdown_duration(),
+            diagnosis,
+            peers,
+        };
+        if let Ok(mut shared) = shared.lock() {
+            *shared = Some(Arc::new(poll));
+        }
+        if let Some(session) = own
+            .as_ref()
+            .and_then(|own| lock_holder_kill::lock_holder_to_kill(&own.observation, own.position_age(), in_maintenance))
+        {
+            self.kill_idle_session(session);
+        }
+        if self.confirmed_code == Some(code) { POLL_INTERVAL } else { CONFIRMATION_INTERVAL }
+    }
+
+    /// Kills a lock-holding session if it is still idle. After a failure, the next poll finds the session again.
+    fn kill_idle_session(&self, session: u64) {
+        let server = &self.config.mariadb;
+        match kill_session_if_idle(&server.socket, &server.admin_user, session, lock_holder_kill::IDLE_LOCK_TIMEOUT) {
+            Ok(Some(user)) => {
+                log::warn("session.killed", &[("session", &session), ("user", &user)]);
+                self.journal.record_event("session.killed", json!({"session": session, "user": user}));
+            }
+            Ok(None) => {}
+            Err(e) => {
+                log::warn("session.kill_failed", &[("session", &session), ("reason", &sql::to_readable_error(e))])
+            }
+        }
+    }
+
+    fn on_diagnosis_changed(&mut self, diagnosis: &Diagnosis) {
+        let previous_code = self.confirmed_code.replace(diagnosis.code).map(|code| code.to_string());
+        self.diagnosis_changes += 1;
+        let (code, message) = (diagnosis.code.to_string(), diagnosis.finding.to_string());
+        let level = diagnosis_level(diagnosis.code, diagnosis.class);
+        log::event(level, "diagnosis.changed", &[("code", &code), ("reason", &message)]);
+        let details = json!({
+            "code": code,
+            "previous_code": previous_code,
+            "message": message,
+            "action": diagnosis.advice.first_steps_text(),
+            "forbidden_action": diagnosis.advice.caution_text(),
+            "confidence": diagnosis.confidence,
+            "instance": self.config.instance,
+            "cluster": self.config.cluster.name,
+            "members": diagnosis.members.iter().map(|m| json!({"name": m.name, "code": m.code})).collect::<Vec<_>>(),
+        });
+        self.journal.record_event("diagnosis.changed", details.clone());
+        let Some(hooks_config) = self.config.hooks.clone() else { return };
+        let failures = Arc::clone(&self.hook_failures);
+        // Hooks can be slow and must not delay the next poll.
+        let spawned = std::thread::Builder::new().name("hooks".into()).spawn(move || {
+            let results = operator_hooks::run_hooks(&hooks_config, OperatorHookKind::OnDiagnosis, &details, &mut || ());
+            let failed = results.iter().filter(|r| !r.succeeded()).count();
+            failures.fetch_add(u64::try_from(failed).unwrap_or_default(), Ordering::Relaxed);
+        });
+        if let Err(e) = spawned {
+            log::warn("hook.spawn_failed", &[("reason", &e)]);
+        }
+    }
+}
+
+/// Returns the level of `diagnosis.changed`: `Error` if clients cannot write and no recovery is under way.
+fn diagnosis_level(code: ClusterCode, class: HealthClass) -> LogLevel {
+    match (code, class) {
+        (ClusterCode::Healthy | ClusterCode::FirstDeploy, _) => LogLevel::Info,
+        (ClusterCode::PrimaryNoUsableMember | ClusterCode::PrimaryWritesStalled | ClusterCode::ApplierDeadlock, _) => {
+            LogLevel::Error
+        }
+        (ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress, _) | (_, HealthClass::Degraded) => {
+            LogLevel::Warn
+        }
+        _ => LogLevel::Error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outage_is_logged_as_an_error() {
+        for (code, class, level) in [
+            (ClusterCode::Healthy, HealthClass::Healthy, LogLevel::Info),
+            (ClusterCode::Degraded, HealthClass::Degraded, LogLevel::Warn),
+            (ClusterCode::RecoveryInProgress, HealthClass::DownRecoverable, LogLevel::Warn),
+            (ClusterCode::PrimaryWritesStalled, HealthClass::Degraded, LogLevel::Error),
+            (ClusterCode::AllDown, HealthClass::DownRecoverable, LogLevel::Error),
+            (ClusterCode::MinorityOnly, HealthClass::DownNeedsOperator, LogLevel::Error),
+        ] {
+            assert_eq!(diagnosis_level(code, class), level, "{code}");
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! The handlers of the agent's routes.
+
+pub mod metrics;

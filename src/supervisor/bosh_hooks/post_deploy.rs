@@ -1,0 +1,69 @@
+//! BOSH `post-deploy` hook: checks that the whole cluster is healthy. BOSH runs it on all instances at once.
+
+use anyhow::{Context, Result, bail};
+use diagnostics::diagnosis::diagnose;
+use galera::wsrep::WsrepStatus;
+use host::agent_api::client::AgentClient;
+use host::config::MemberConfig;
+use host::{log, observe, print_line};
+use protocol::exit_codes::ProgramExit;
+use protocol::member_table;
+use protocol::rules::leave::PeersByAvailability;
+use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::shell_commands::errand_command;
+use protocol::types::observation::PeerStatus;
+
+use super::{ClusterJoinProgressTracker, POLL_INTERVAL, ThrottledWaitLogger};
+use crate::coordinator::check_write_replicates;
+
+/// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
+/// all of them. Fails if no member makes progress for `timeouts.post_deploy`.
+pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
+    let (mut progress, mut logger) = (ClusterJoinProgressTracker::new(), ThrottledWaitLogger::new());
+    let client = AgentClient::from_config(config);
+    loop {
+        let own = observe::observe_local_member(config)?;
+        let others = AgentClient::poll_peers(config, false);
+        let peer_summary = PeersByAvailability::from_peers(&own, &others);
+        let is_serving = own.wsrep.as_ref().is_some_and(WsrepStatus::can_serve_clients);
+        let me = config.self_and_peers()?.0;
+        let peers: Vec<PeerStatus> = std::iter::once(PeerStatus::from_observation(me, own)).chain(others).collect();
+        if is_serving && peer_summary.all_serving_or_left() {
+            verify_cluster(config, &client, &peers)?;
+            print_line!("{} {} is serving; {peer_summary}", log::now_rfc3339(), config.instance);
+            return Ok(ProgramExit::Done);
+        }
+        progress.on_poll(peers.iter().filter_map(PeerStatus::observation));
+        if progress.stalled_for() >= config.timeouts.post_deploy {
+            let diagnosis = diagnose(&config.cluster, &peers);
+            print_line!("{}\n{diagnosis}", member_table::render_member_table(&peers));
+            bail!(
+                "the cluster is incomplete and no member has made progress for {} s: {}",
+                config.timeouts.post_deploy.as_secs(),
+                diagnosis.code
+            )
+        }
+        let own_state = if is_serving { "" } else { "this member is not serving; " };
+        logger.log_throttled(&config.instance, format!("waiting: {own_state}{peer_summary}"));
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Checks that there is exactly one primary component, that its members share a state UUID, and that a test write
+/// reaches all of its Synced members.
+fn verify_cluster(config: &MemberConfig, client: &AgentClient, peers: &[PeerStatus]) -> Result<()> {
+    let diagnose = errand_command("diagnose", &config.instance);
+    let PrimaryComponents::One(primary) = find_primary_components(peers.iter().filter_map(PeerStatus::observation))
+    else {
+        bail!("there is not exactly one primary component; for advice: {diagnose}");
+    };
+    primary.state_uuid.with_context(|| format!("the members have different state UUIDs; for advice: {diagnose}"))?;
+    // Only the first Synced member writes. Concurrent checks would overwrite each other's token.
+    if primary.synced_members.first() == Some(&config.instance) {
+        let members: Vec<_> = primary.synced_members.iter().filter_map(|name| config.cluster.member(name)).collect();
+        check_write_replicates(client, &members)?;
+        let readers = primary.synced_members.join(", ");
+        print_line!("{} a write on {} was replicated to {readers}", log::now_rfc3339(), config.instance);
+    }
+    Ok(())
+}

@@ -1,0 +1,91 @@
+//! Lets `mariadbd` and Galera check their options in `pre-start`, without touching the data or the network.
+//!
+//! In a real start, the server reports an unknown option only after it has joined the cluster and opened the data.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use galera::release_series::ReleaseSeries;
+use galera::server_errors::error_messages;
+use host::config::MemberConfig;
+use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
+use host::processes::child_command::mariadb_command;
+
+use super::rejected_options::{find_provider_options, find_rejected_provider_option, find_rejected_server_option};
+use super::removed_options::{RemovedOptionEffect, find_removed_options};
+use super::upgrade_check::UpgradeBlocker;
+
+const DRY_RUN_STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Fails if `my.cnf` has an unknown option or an invalid value. The error names the option and its property.
+pub fn ensure_options_accepted(config: &MemberConfig) -> Result<()> {
+    let my_cnf = read_my_cnf(config)?;
+    // The run directory is a tmpfs, so the check also works if the disks are full.
+    let scratch = tempfile::tempdir_in(&config.paths.run_dir).context("could not create a temporary directory")?;
+    let (status, output) = dry_run(config, scratch.path(), &my_cnf, &["--help", "--verbose"])?;
+    if let Some(rejected) = find_rejected_server_option(&my_cnf, &output) {
+        bail!("{rejected}");
+    }
+    if !status.success() {
+        let reason = error_messages(&output).next().unwrap_or_else(|| status.to_string());
+        bail!("mariadbd rejects my.cnf: {reason}. Check the property additional_my_cnf, and deploy again");
+    }
+    // `--help` does not load Galera. This run does, and then fails on the address before it opens a port or InnoDB.
+    let scratch_gcache = format!("gcache.size=1M;gcache.dir={};gcache.name=galera.cache", scratch.path().display());
+    let options: Vec<&str> = find_provider_options(&my_cnf).into_iter().chain([scratch_gcache.as_str()]).collect();
+    let my_cnf = format!("{my_cnf}\n[mysqld]\nwsrep_provider_options = \"{}\"\n", options.join(";"));
+    let arguments = ["--wsrep-cluster-address=none://", "--wsrep-notify-cmd=", "--skip-log-error", "--skip-log-bin"];
+    match find_rejected_provider_option(&dry_run(config, scratch.path(), &my_cnf, &arguments)?.1) {
+        Some(rejected) => bail!("{rejected}"),
+        None => Ok(()),
+    }
+}
+
+/// Runs `mariadbd` with `scratch_dir` as its data directory, and returns its exit status and stderr. It reads a copy of
+/// `my.cnf`, so that no supervisor or agent mistakes the process for this member's server.
+fn dry_run(
+    config: &MemberConfig,
+    scratch_dir: &Path,
+    my_cnf: &str,
+    arguments: &[&str],
+) -> Result<(ExitStatus, String)> {
+    let (defaults_file, stderr_path) = (scratch_dir.join("dry-run.cnf"), scratch_dir.join("stderr"));
+    let run = || -> Result<(ExitStatus, String)> {
+        fs::write(&defaults_file, my_cnf)?;
+        let mut child = mariadb_command(&config.mariadb.program)
+            .arg(format!("--defaults-file={}", defaults_file.display()))
+            .arg(format!("--datadir={}", scratch_dir.display()))
+            .args(arguments)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(File::create(&stderr_path)?)
+            .spawn()?;
+        let progress = CancellableJobProgress::default();
+        let status = wait_with_stall_timeout(&mut child, "mariadbd", DRY_RUN_STALL_TIMEOUT, &progress)?;
+        Ok((status, String::from_utf8_lossy(&fs::read(&stderr_path)?).into_owned()))
+    };
+    run().context("could not check the options in my.cnf")
+}
+
+pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
+    let path = &config.mariadb.defaults_file;
+    fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))
+}
+
+/// Fails if `my.cnf` has an option that MariaDB 11.8 rejects. The server opens the data before it rejects the option,
+/// and a rollback is impossible after that.
+pub fn ensure_my_cnf_valid_for_11_8(config: &MemberConfig) -> Result<()> {
+    if config.mariadb.series < Some(ReleaseSeries::V11_8) {
+        return Ok(());
+    }
+    if let Some((option, effect)) = find_removed_options(&read_my_cnf(config)?)
+        .into_iter()
+        .find(|(_, effect)| *effect == RemovedOptionEffect::FailsStartup)
+    {
+        bail!(UpgradeBlocker::RemovedOption(option, effect));
+    }
+    Ok(())
+}

@@ -23,13 +23,13 @@ const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(10);
 type FinishedRead = (Instant, Result<(), SqlProbe>);
 
 #[derive(Debug)]
-pub(super) struct CausalReader {
+pub(crate) struct CausalReader {
     wake: SyncSender<()>,
     latest: watch::Receiver<FinishedRead>,
 }
 
 impl CausalReader {
-    pub(super) fn spawn(config: &MemberConfig) -> Result<CausalReader> {
+    pub(crate) fn spawn(config: &MemberConfig) -> Result<CausalReader> {
         let server = config.mariadb.clone();
         let (wake, wakeups) = sync_channel(1);
         let (publish, latest) = watch::channel((Instant::now(), Err(SqlProbe::TimedOut)));
@@ -45,7 +45,7 @@ impl CausalReader {
     }
 
     /// Waits until the server has applied every commit that any member acknowledged before this call.
-    pub(super) async fn wait_until_applied(&self) -> Result<(), SqlProbe> {
+    pub(crate) async fn wait_until_applied(&self) -> Result<(), SqlProbe> {
         let (requested_at, mut latest) = (Instant::now(), self.latest.clone());
         // If the channel is full, a read is about to start.
         let _ = self.wake.try_send(());

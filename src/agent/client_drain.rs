@@ -2,22 +2,15 @@
 //!
 //! A drain request is a short lease kept in memory, so it expires if the requester dies.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use axum::Json;
-use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::{IntoResponse, Response};
+use axum::http::HeaderMap;
 use galera::uuid::Uuid;
-use host::agent_api::routes::{CloseIdleSessionsBody, DRAIN_CLIENTS_LEASE, DrainClientsBody};
-use host::log;
+use host::agent_api::routes::DRAIN_CLIENTS_LEASE;
 use protocol::rules::switchover::ProxyStatus;
 
-use super::idle_sessions::close_idle_sessions;
-use super::server::{AgentState, JsonBody};
 use crate::http::credentials::BasicAuthCredentials;
-use crate::http::responses::error_response;
 
 /// Health check header in which a proxy of this release reports its name and current writer.
 const PROXY_STATUS_HEADER: &str = "x-galera-proxy";
@@ -28,7 +21,7 @@ const PROXY_EXPIRY: Duration = Duration::from_secs(5);
 const MAX_TRACKED_PROXIES: usize = 64;
 
 #[derive(Debug, Default)]
-pub(super) struct ProxyStatusAndDrainTracker(Mutex<ClientDrainState>);
+pub(crate) struct ProxyStatusAndDrainTracker(Mutex<ClientDrainState>);
 
 #[derive(Debug, Default)]
 struct ClientDrainState {
@@ -46,12 +39,12 @@ impl ProxyStatusAndDrainTracker {
     }
 
     /// Returns the status of each proxy that has recently health-checked this member.
-    pub(super) fn proxy_statuses(&self) -> Vec<ProxyStatus> {
+    pub(crate) fn proxy_statuses(&self) -> Vec<ProxyStatus> {
         self.lock_and_expire().proxies.iter().map(|(_, status)| status.clone()).collect()
     }
 
     /// Adds, renews or removes one operation's drain request. Returns `true` if the member starts or stops draining.
-    fn set_draining(&self, operation_id: Option<Uuid>, on: bool) -> bool {
+    pub(crate) fn set_draining(&self, operation_id: Option<Uuid>, on: bool) -> bool {
         let requests = &mut self.lock_and_expire().drain_requests;
         let before = requests.is_empty();
         requests.retain(|(_, other)| *other != operation_id);
@@ -61,7 +54,7 @@ impl ProxyStatusAndDrainTracker {
 
     /// Returns the known proxy statuses, updated with the one that an authenticated proxy sent in `headers`. That
     /// status counts even in the first health check after the agent starts.
-    pub(super) fn proxy_statuses_with(
+    pub(crate) fn proxy_statuses_with(
         &self,
         headers: &HeaderMap,
         credentials: &BasicAuthCredentials,
@@ -77,7 +70,7 @@ impl ProxyStatusAndDrainTracker {
 
     /// Records the proxy status that a health check carries. Returns `true` if the check comes from an authenticated
     /// proxy and must be answered with "draining".
-    pub(super) fn on_health_check(
+    pub(crate) fn on_health_check(
         &self,
         headers: &HeaderMap,
         credentials: &BasicAuthCredentials,
@@ -98,43 +91,9 @@ impl ProxyStatusAndDrainTracker {
     }
 }
 
-pub(super) fn has_proxy_key(headers: &HeaderMap, credentials: &BasicAuthCredentials) -> bool {
+pub(crate) fn has_proxy_key(headers: &HeaderMap, credentials: &BasicAuthCredentials) -> bool {
     let keys = headers.get(PROXY_KEY_HEADER).and_then(|keys| keys.to_str().ok());
     keys.is_some_and(|keys| credentials.matches_proxy_key(keys))
-}
-
-pub(super) async fn handle_list_proxies(State(agent): State<Arc<AgentState>>) -> Response {
-    Json(agent.client_drain.proxy_statuses()).into_response()
-}
-
-pub(super) async fn handle_drain_clients(
-    State(agent): State<Arc<AgentState>>,
-    body: JsonBody<DrainClientsBody>,
-) -> Response {
-    let DrainClientsBody { draining, operation_id } = match body {
-        Ok(Json(body)) => body,
-        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
-    };
-    if agent.client_drain.set_draining(operation_id, draining) {
-        // Log on a blocking thread, because the log disk may hang.
-        tokio::task::spawn_blocking(move || log::info("draining.changed", &[("on", &draining)]));
-    }
-    handle_list_proxies(State(agent)).await
-}
-
-pub(super) async fn handle_close_idle_connections(
-    State(agent): State<Arc<AgentState>>,
-    body: JsonBody<CloseIdleSessionsBody>,
-) -> Response {
-    let max_session_id = match body {
-        Ok(Json(body)) => body.max_session_id,
-        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
-    };
-    match tokio::task::spawn_blocking(move || close_idle_sessions(&agent.member_config.mariadb, max_session_id)).await {
-        Ok(Ok(open)) => Json(open).into_response(),
-        Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),
-        Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
-    }
 }
 
 #[cfg(test)]

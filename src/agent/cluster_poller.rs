@@ -22,8 +22,8 @@ use protocol::types::observation::{PeerStatus, PollResult};
 use serde_json::json;
 
 use super::idle_sessions::kill_session_if_idle;
-use super::server::ObservationSnapshot;
 use crate::lock_holder_kill;
+use crate::snapshot::ObservationSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Shorter poll interval, used while a new diagnosis awaits confirmation by a second poll.
@@ -33,30 +33,30 @@ const STARTUP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The result of one poll of all members.
 #[derive(Debug)]
-pub(super) struct DiagnosedClusterPoll {
-    pub(super) diagnosis: Diagnosis,
-    pub(super) peers: Vec<PeerStatus>,
-    pub(super) wall_time: SystemTime,
-    pub(super) polled_at: Instant,
+pub(crate) struct DiagnosedClusterPoll {
+    pub(crate) diagnosis: Diagnosis,
+    pub(crate) peers: Vec<PeerStatus>,
+    pub(crate) wall_time: SystemTime,
+    pub(crate) polled_at: Instant,
     /// Start time of the poll if it found another member healthy and able to write; otherwise `None`.
-    pub(super) peer_served_at: Option<Instant>,
+    pub(crate) peer_served_at: Option<Instant>,
     /// Number of members whose agent answered, including this one.
-    pub(super) reachable_count: usize,
-    pub(super) diagnosis_changes: u64,
-    pub(super) hook_failures: u64,
+    pub(crate) reachable_count: usize,
+    pub(crate) diagnosis_changes: u64,
+    pub(crate) hook_failures: u64,
     /// Duration of the supervisor's last graceful shutdown.
-    pub(super) last_leave_duration: Option<Duration>,
+    pub(crate) last_leave_duration: Option<Duration>,
 }
 
 /// The latest cluster poll, shared between threads. `None` until the first poll completes.
-pub(super) type SharedClusterPoll = Arc<Mutex<Option<Arc<DiagnosedClusterPoll>>>>;
+pub(crate) type SharedClusterPoll = Arc<Mutex<Option<Arc<DiagnosedClusterPoll>>>>;
 
-pub(super) fn latest_poll(shared: &SharedClusterPoll) -> Option<Arc<DiagnosedClusterPoll>> {
+pub(crate) fn latest_poll(shared: &SharedClusterPoll) -> Option<Arc<DiagnosedClusterPoll>> {
     shared.lock().ok()?.clone()
 }
 
 /// Starts the cluster polling thread. `own` supplies the local member's latest observation.
-pub(super) fn spawn_cluster_poller(
+pub(crate) fn spawn_cluster_poller(
     config: MemberConfig,
     health_policy: HealthPolicy,
     own: impl Fn() -> Option<Arc<ObservationSnapshot>> + Send + 'static,

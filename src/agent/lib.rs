@@ -2,33 +2,32 @@
 //! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `docs/src/reference/openapi.yaml`
 //! describes the routes.
 //!
-//! - [`config`]: the configuration file.
-//! - [`server`]: routing, the observer thread, health checks and command forwarding.
-//! - `cluster_poller`, `serving_peer_monitors`: background threads that poll the other members.
-//! - `client_drain`, `idle_sessions`, `maintenance`: client draining for switchovers, and maintenance mode records.
-//! - `causal_read`, `eviction`: the proxies' catch-up check, and the eviction of a peer's crashed server.
-//! - `metrics`, `dashboard`, `incident_report`, `relay`: read-only endpoints.
-//! - `data_check`: checksums and results for `galera-ctl check-data`.
-//! - `cf_status`: the status routes of Cloud Foundry's galera-agent.
+//! | Modules | Purpose |
+//! |---|---|
+//! | [`server`], `routes`, [`http`] | The table of routes, their handlers, and the HTTP(S) server below them |
+//! | `state`, [`config`] | What the handlers share, and the configuration file |
+//! | [`observer`], `observation_loop`, `snapshot` | Observing the local member |
+//! | `cluster_poller`, `serving_peer_monitors` | Threads that poll the other members |
+//! | `client_drain`, `idle_sessions`, `causal_read` | Switchovers: draining clients, and the proxies' catch-up check |
+//! | `maintenance` | Maintenance mode records |
+//! | `lock_holder_kill` | Ending an idle session that blocks the whole cluster |
+//! | `scheduled_events` | Running each scheduled event on one member |
+//! | [`metrics`] | The definitions and the text format of the Prometheus metrics |
 
 mod causal_read;
-mod cf_status;
 mod client_drain;
 mod cluster_poller;
 pub mod config;
-mod dashboard;
-mod data_check;
-mod definition_digests;
-mod eviction;
 pub mod http;
 mod idle_sessions;
-mod incident_report;
-pub mod lock_holder_kill;
+mod lock_holder_kill;
 mod maintenance;
 pub mod metrics;
+mod observation_loop;
 pub mod observer;
-mod relay;
-pub mod routes;
-pub mod scheduled_events;
+mod routes;
+mod scheduled_events;
 pub mod server;
 mod serving_peer_monitors;
+mod snapshot;
+mod state;

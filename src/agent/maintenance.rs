@@ -5,25 +5,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use axum::Json;
-use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
 use diagnostics::maintenance_exit::end_expired_maintenance_and_prune_operations;
 use host::agent_api::client::AgentClient;
-use host::agent_api::routes::{AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
+use host::agent_api::routes::MaintenanceUpdateBody;
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::log;
 use host::state::journal::Journal;
 use host::state::state_store::StateStore;
 use protocol::types::cluster_topology::Member;
-use protocol::types::control::ControlRequest;
 use protocol::types::maintenance::{LocalMaintenanceRecords, MaintenanceRecord, MaintenanceRecords, MaintenanceScope};
 use serde_json::json;
-
-use super::server::{AgentState, JsonBody, forward_to_supervisor};
-use crate::http::responses::error_response;
 
 /// Interval at which the other agents are polled for newer maintenance records.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(4);
@@ -32,7 +24,7 @@ const EXPIRY_REMINDER_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Updates this member's maintenance records from operator requests, peers and expiry. Nothing else writes them.
 #[derive(Debug)]
-pub(super) struct MaintenanceManager {
+pub(crate) struct MaintenanceManager {
     config: MemberConfig,
     store: StateStore,
     journal: Journal,
@@ -40,7 +32,7 @@ pub(super) struct MaintenanceManager {
 }
 
 /// The reason why an operator's update of the maintenance records was rejected.
-enum MaintenanceUpdateError {
+pub(crate) enum MaintenanceUpdateError {
     /// A maintenance record in the operator's update failed validation.
     Invalid(String),
     /// The update was refused because a newer maintenance record exists, or the stored records are unreadable.
@@ -50,7 +42,7 @@ enum MaintenanceUpdateError {
 
 impl MaintenanceManager {
     /// Creates the manager and starts the thread that merges the peers' records and ends expired maintenance.
-    pub(super) fn spawn(config: &MemberConfig) -> Result<Arc<MaintenanceManager>> {
+    pub(crate) fn spawn(config: &MemberConfig) -> Result<Arc<MaintenanceManager>> {
         let store = StateStore::in_dir(&config.paths.state_dir);
         let journal = Journal::in_dir(store.dir());
         let manager =
@@ -67,7 +59,7 @@ impl MaintenanceManager {
         Ok(manager)
     }
 
-    fn load_local_state(&self) -> LocalMaintenanceRecords {
+    pub(crate) fn load_local_state(&self) -> LocalMaintenanceRecords {
         self.store.load_maintenance(unix_time_secs(), &self.config.cluster)
     }
 
@@ -80,7 +72,7 @@ impl MaintenanceManager {
     }
 
     /// Stores the records that an operator sent, either all or none. Returns a description of them.
-    fn apply_operator_update(&self, body: MaintenanceUpdateBody) -> Result<String, MaintenanceUpdateError> {
+    pub(crate) fn apply_operator_update(&self, body: MaintenanceUpdateBody) -> Result<String, MaintenanceUpdateError> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let (now, mut local) = (unix_time_secs(), self.load_local_state());
         let validate = |record: &MaintenanceRecord| match &record.scope {
@@ -207,44 +199,4 @@ impl MaintenanceManager {
             }
         }
     }
-}
-
-pub(super) async fn handle_get_maintenance(State(agent): State<Arc<AgentState>>) -> Response {
-    let manager = Arc::clone(&agent.maintenance);
-    match tokio::task::spawn_blocking(move || manager.load_local_state()).await {
-        Ok(local) => Json(local).into_response(),
-        Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
-    }
-}
-
-pub(super) async fn handle_set_maintenance(
-    State(agent): State<Arc<AgentState>>,
-    body: JsonBody<MaintenanceUpdateBody>,
-) -> Response {
-    let body = match body {
-        Ok(Json(body)) => body,
-        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
-    };
-    let manager = Arc::clone(&agent.maintenance);
-    match tokio::task::spawn_blocking(move || manager.apply_operator_update(body)).await {
-        Ok(Ok(message)) => Json(AcceptedResponse { message }).into_response(),
-        Ok(Err(MaintenanceUpdateError::Invalid(reason))) => error_response(StatusCode::BAD_REQUEST, reason),
-        Ok(Err(MaintenanceUpdateError::Refused(reason))) => error_response(StatusCode::CONFLICT, reason),
-        Ok(Err(MaintenanceUpdateError::WriteFailed(e))) => {
-            error_response(StatusCode::SERVICE_UNAVAILABLE, format!("{e:#}"))
-        }
-        Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
-    }
-}
-
-pub(super) async fn handle_maintenance_override(
-    State(agent): State<Arc<AgentState>>,
-    body: JsonBody<MaintenanceOverrideBody>,
-) -> Response {
-    forward_to_supervisor(&agent, body, |b| ControlRequest::OverrideMaintenance {
-        requested_by: b.owner,
-        reason: b.reason,
-        duration_secs: b.lease_secs,
-    })
-    .await
 }

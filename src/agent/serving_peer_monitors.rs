@@ -23,12 +23,12 @@ const UNREACHABLE_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Tracks whether another member is serving clients. Holds `None` unless this member is refusing clients.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ServingPeerMonitor(Arc<Mutex<Option<bool>>>);
+pub(crate) struct ServingPeerMonitor(Arc<Mutex<Option<bool>>>);
 
 impl ServingPeerMonitor {
     /// Starts the polling thread. It signals `wake_observer` whenever the result changes, so that health is
     /// re-evaluated at once.
-    pub(super) fn spawn(
+    pub(crate) fn spawn(
         config: MemberConfig,
         policy: HealthPolicy,
         is_refusing_clients: impl Fn() -> bool + Send + 'static,
@@ -58,7 +58,7 @@ impl ServingPeerMonitor {
 
     /// Returns whether another member accepts new clients. The answer is known (`Some`) only while this member is
     /// refusing clients or is the only data member in its component.
-    pub(super) fn is_another_member_serving(&self, own: &Observation) -> Option<bool> {
+    pub(crate) fn is_another_member_serving(&self, own: &Observation) -> Option<bool> {
         let alone = own.wsrep.as_ref().is_some_and(|wsrep| wsrep.data_member_count() == 1);
         if alone { Some(false) } else { *self.0.lock().unwrap_or_else(PoisonError::into_inner) }
     }
@@ -88,10 +88,10 @@ fn poll_for_serving_peer(
 
 /// Tracks whether a member with a better [`DataRank`] is serving clients. Polls only while this member differs.
 #[derive(Debug, Clone, Default)]
-pub(super) struct BetterPeerMonitor(Arc<AtomicBool>);
+pub(crate) struct BetterPeerMonitor(Arc<AtomicBool>);
 
 impl BetterPeerMonitor {
-    pub(super) fn spawn(
+    pub(crate) fn spawn(
         config: MemberConfig,
         policy: HealthPolicy,
         own_rank: impl Fn() -> Option<DataRank> + Send + 'static,
@@ -108,7 +108,7 @@ impl BetterPeerMonitor {
         Ok(monitor)
     }
 
-    pub(super) fn is_better_peer_serving(&self) -> bool {
+    pub(crate) fn is_better_peer_serving(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }

@@ -1,7 +1,9 @@
 //! JSON and error responses of the agent API.
 
+use anyhow::Result;
 use axum::Json;
 use axum::body::Body;
+use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
@@ -19,3 +21,6 @@ pub fn json_response(value: &impl Serialize) -> Response {
         Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
     }
 }
+
+/// A parsed JSON request body, or the parse error that the handler returns with status 400.
+pub type JsonBody<T> = Result<Json<T>, JsonRejection>;

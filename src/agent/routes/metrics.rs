@@ -27,7 +27,7 @@ use crate::cluster_poller::DiagnosedClusterPoll;
 use crate::metrics::catalog;
 use crate::metrics::text_format::{IdentityLabels, MetricsWriter};
 use crate::observer::global_status::GlobalStatus;
-use crate::server::AgentState;
+use crate::state::AgentState;
 
 pub(crate) fn routes() -> Router<Arc<AgentState>> {
     Router::new().route(routes::METRICS, get(handle_metrics))

@@ -1,3 +1,14 @@
 //! The handlers of the agent's routes.
 
+pub mod cf_status;
+pub mod client_drain;
+pub mod commands;
+pub mod dashboard;
+pub mod data_check;
+pub mod definition_digests;
+pub mod eviction;
+pub mod incident_report;
+pub mod maintenance;
 pub mod metrics;
+pub mod observation;
+pub mod relay;

@@ -19,7 +19,7 @@
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
 //! - [`arbitrator`]: when `garbd` starts and stops.
 //!
-//! Rules for client traffic: [`health`], [`stall_damping`], [`switchover`].
+//! Rules for client traffic: [`health`], [`health_tracker`], [`stall_damping`], [`switchover`].
 //!
 //! Members whose data differs: [`data_rank`], [`repair`].
 //!
@@ -36,6 +36,7 @@ pub mod eviction;
 pub mod force_advice;
 pub mod full_disks;
 pub mod health;
+pub mod health_tracker;
 pub mod join;
 pub mod joint_bootstrap;
 pub mod leave;

@@ -1,6 +1,7 @@
 //! BOSH lifecycle hooks of the `mariadb` job. BOSH has no timeout for them, so each hook enforces its own and logs what
 //! it is waiting for. The decisions come from [`protocol::rules`].
 //!
+//! - [`post_start`], [`post_deploy`]: wait until the member, and then the whole cluster, serves.
 //! - [`leave_gate`]: the check, shared by `pre-stop` and drain, that the cluster can spare this member.
 //! - [`drain`]: stops the member.
 //! - [`post_stop`]: verifies that no process is left.

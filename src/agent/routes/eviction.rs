@@ -13,10 +13,10 @@ use host::log;
 use host::mariadbd::eviction;
 use serde::Serialize;
 
-use super::server::{AgentState, JsonBody};
-use crate::http::responses::error_response;
+use crate::http::responses::{JsonBody, error_response};
+use crate::state::AgentState;
 
-pub(super) async fn handle_prepare(State(agent): State<Arc<AgentState>>, body: JsonBody<EvictionBody>) -> Response {
+pub(crate) async fn handle_prepare(State(agent): State<Arc<AgentState>>, body: JsonBody<EvictionBody>) -> Response {
     run_step(body, move |view| {
         let status = eviction::prepare_eviction(&agent.member_config, view)?;
         log::info("eviction.prepared", &[("gcomm_uuid", &view.my_uuid)]);
@@ -25,22 +25,13 @@ pub(super) async fn handle_prepare(State(agent): State<Arc<AgentState>>, body: J
     .await
 }
 
-pub(super) async fn handle_evict(State(agent): State<Arc<AgentState>>, body: JsonBody<EvictionBody>) -> Response {
+pub(crate) async fn handle_evict(State(agent): State<Arc<AgentState>>, body: JsonBody<EvictionBody>) -> Response {
     run_step(body, move |view| {
         eviction::evict(&agent.member_config, view)?;
         log::info("eviction.applied", &[("gcomm_uuid", &view.my_uuid)]);
         Ok(AcceptedResponse { message: "evicted".into() })
     })
     .await
-}
-
-/// Logs the result of [`eviction::clear_completed_eviction`].
-pub(super) fn log_cleanup(result: &Result<bool>) {
-    match result {
-        Ok(false) => {}
-        Ok(true) => log::info("eviction.cleared", &[]),
-        Err(e) => log::warn("eviction.clear_failed", &[("reason", &format!("{e:#}"))]),
-    }
 }
 
 async fn run_step<T: Serialize + Send + 'static>(

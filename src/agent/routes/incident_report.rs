@@ -14,16 +14,16 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::timestamp::Timestamp;
 use host::agent_api::routes;
-use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{Instant, timeout_at};
-
-use super::server::AgentState;
-use crate::http::responses::error_response;
 use report::member::{
     CollectionStopped, DEFAULT_REPORT_WINDOW, MAX_MEMBER_REPORT_BYTES, MemberReportCollector, ReportChunk,
     ReportWindowAndLimit,
 };
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{Instant, timeout_at};
+
+use crate::http::responses::error_response;
+use crate::state::AgentState;
 
 /// Time after which the report stream is cut off, even if it is incomplete.
 const COLLECTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -56,7 +56,7 @@ impl ReportQuery {
     }
 }
 
-pub(super) fn routes() -> Router<Arc<AgentState>> {
+pub(crate) fn routes() -> Router<Arc<AgentState>> {
     Router::new().route(routes::REPORT, get(handle_report))
 }
 

@@ -9,14 +9,14 @@ use axum::response::{IntoResponse, Response};
 use protocol::rules::health::monit_status;
 use serde_json::json;
 
-use super::server::AgentState;
+use crate::state::AgentState;
 
 /// Builds an error response as Cloud Foundry's agent does: status 500 with a plain-text body.
 fn error_response(reason: impl Into<String>) -> Response {
     (StatusCode::INTERNAL_SERVER_ERROR, reason.into()).into_response()
 }
 
-pub(super) async fn handle_status(State(agent): State<Arc<AgentState>>) -> Response {
+pub(crate) async fn handle_status(State(agent): State<Arc<AgentState>>) -> Response {
     let healthy = agent.health().healthy;
     let Some(wsrep) = agent.latest_snapshot().and_then(|s| s.observation.wsrep.clone()) else {
         return error_response(agent.health().state.code());
@@ -32,14 +32,14 @@ pub(super) async fn handle_status(State(agent): State<Arc<AgentState>>) -> Respo
     .into_response()
 }
 
-pub(super) async fn handle_mysql_status(State(agent): State<Arc<AgentState>>) -> Response {
+pub(crate) async fn handle_mysql_status(State(agent): State<Arc<AgentState>>) -> Response {
     match agent.await_fresh_snapshot().await {
         Some(snapshot) => monit_status(&snapshot.observation).into_response(),
         None => error_response("timed out reading this member's status"),
     }
 }
 
-pub(super) async fn handle_sequence_number(State(agent): State<Arc<AgentState>>) -> Response {
+pub(crate) async fn handle_sequence_number(State(agent): State<Arc<AgentState>>) -> Response {
     match agent.await_fresh_snapshot().await {
         None => error_response("timed out reading this member's status"),
         Some(s) if s.observation.process.is_some() => {

@@ -9,10 +9,10 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use consistency::definitions::DefinitionsRequest;
 
-use super::server::AgentState;
 use crate::http::responses::{error_response, json_response};
+use crate::state::AgentState;
 
-pub(super) async fn handle_definitions(
+pub(crate) async fn handle_definitions(
     State(agent): State<Arc<AgentState>>,
     body: Result<Json<DefinitionsRequest>, JsonRejection>,
 ) -> Response {

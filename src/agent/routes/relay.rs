@@ -11,13 +11,13 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::routes::relay_query;
 use protocol::types::observation::PeerStatus;
 
-use super::server::AgentState;
 use crate::http::responses::{error_response, json_response};
+use crate::state::AgentState;
 
 /// Timeout for the relayed request. Must be shorter than the time that the client has left after its direct attempt.
 const RELAY_TIMEOUT: Duration = Duration::from_millis(1500);
 
-pub(super) async fn handle_relay(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
+pub(crate) async fn handle_relay(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
     let config = &agent.member_config;
     let requested = query.unwrap_or_default();
     let others = config.cluster.members.iter().filter(|m| m.name != config.instance);

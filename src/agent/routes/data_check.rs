@@ -16,8 +16,8 @@ use serde::Serialize;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::server::{AgentState, JsonBody};
-use crate::http::responses::{error_response, json_response};
+use crate::http::responses::{JsonBody, error_response, json_response};
+use crate::state::AgentState;
 
 /// Maximum body size of a data check request, which can contain 250 keys of 3 KiB, in hexadecimal.
 const MAX_BODY_BYTES: usize = 2 * 1024 * 1024;
@@ -26,7 +26,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(105);
 /// Limits concurrent data check requests, to leave most of the agent's blocking threads to the other routes.
 static WORKER_SLOTS: Semaphore = Semaphore::const_new(6);
 
-pub(super) fn routes() -> Router<Arc<AgentState>> {
+pub(crate) fn routes() -> Router<Arc<AgentState>> {
     Router::new()
         .route(READ_ROUTE, post(handle_read))
         .route(RESULT_ROUTE, post(handle_result))

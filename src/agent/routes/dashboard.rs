@@ -20,11 +20,12 @@ use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::types::observation::PeerStatus;
 use sha2::{Digest, Sha256};
 
-use super::server::{AgentState, OBSERVATION_TIMED_OUT};
 use crate::http::responses::error_response;
+use crate::snapshot::OBSERVATION_TIMED_OUT;
+use crate::state::AgentState;
 
-const STYLE: &str = include_str!("templates/dashboard.css");
-const SCRIPT: &str = include_str!("templates/dashboard.js");
+const STYLE: &str = include_str!("../templates/dashboard.css");
+const SCRIPT: &str = include_str!("../templates/dashboard.js");
 const MAX_BACKUPS: usize = 5;
 const MAX_EVENTS: usize = 8;
 
@@ -74,7 +75,7 @@ impl<'a> Dashboard<'a> {
     }
 }
 
-pub(super) async fn handle_dashboard(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
+pub(crate) async fn handle_dashboard(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
     let Some(cluster_poll) = agent.latest_cluster_poll() else {
         return error_response(StatusCode::SERVICE_UNAVAILABLE, OBSERVATION_TIMED_OUT);
     };

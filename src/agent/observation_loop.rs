@@ -1,0 +1,139 @@
+//! The thread that observes the local member. Requests are answered from its latest result, so a hung `mariadbd`
+//! cannot block a health check.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use galera::position::Position;
+use host::log;
+use host::mariadbd::eviction::clear_completed_eviction;
+use protocol::log_event::LogLevel;
+use protocol::rules::health::{HealthState, MemberHealth};
+use protocol::rules::health_tracker::HealthTracker;
+use tokio::sync::watch;
+
+use super::client_drain::ProxyStatusAndDrainTracker;
+use super::cluster_poller::{SharedClusterPoll, latest_poll};
+use super::serving_peer_monitors::ServingPeerMonitor;
+use crate::observer::MemberObserver;
+use crate::snapshot::ObservationSnapshot;
+
+/// Maximum interval between observations. A request can trigger one sooner.
+pub(crate) const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Observes the local member every second, or sooner on request, and publishes the result with the member's health.
+pub(crate) struct ObservationLoop {
+    pub(crate) observer: MemberObserver,
+    pub(crate) health: HealthTracker,
+    pub(crate) serving_peer: ServingPeerMonitor,
+    pub(crate) cluster_poll: SharedClusterPoll,
+    pub(crate) client_drain: Arc<ProxyStatusAndDrainTracker>,
+}
+
+impl ObservationLoop {
+    /// Runs until either channel is closed.
+    pub(crate) fn run(mut self, publish: &watch::Sender<Option<Arc<ObservationSnapshot>>>, wakeups: &Receiver<()>) {
+        let (origin, mut last_logged) = (Instant::now(), None);
+        let mut position: (Option<Position>, Instant) = (None, origin);
+        loop {
+            let started_at = Instant::now();
+            let mut observation = self.observer.observe();
+            // A joiner polls its peers first, so it finds their evict lists already cleared.
+            let cleanup = observation.wsrep.as_mut().map(|w| clear_completed_eviction(self.observer.config(), w));
+            observation.proxies = self.client_drain.proxy_statuses();
+            let peer_served_at = match self.serving_peer.is_another_member_serving(&observation) {
+                Some(serves) => serves.then_some(started_at),
+                None => latest_poll(&self.cluster_poll).and_then(|poll| poll.peer_served_at),
+            };
+            let peer_served_at = peer_served_at.map(|at| at.saturating_duration_since(origin));
+            let health = self.health.on_observation(&mut observation, origin.elapsed(), peer_served_at);
+            if position.0 != observation.position_status.position() {
+                position = (observation.position_status.position(), started_at);
+            }
+            let snapshot = ObservationSnapshot {
+                started_at,
+                finished_at: Instant::now(),
+                position_changed_at: position.1,
+                health: health.clone(),
+                observation,
+                global_status: self.observer.last_global_status_sample(),
+            };
+            if publish.send(Some(Arc::new(snapshot))).is_err() {
+                return;
+            }
+            // Log only after publishing, because the log disk may be the one that hangs.
+            log_health_change(&mut last_logged, health);
+            cleanup.iter().for_each(log_cleanup);
+            let remaining = OBSERVATION_INTERVAL.saturating_sub(started_at.elapsed());
+            if let Err(RecvTimeoutError::Disconnected) = wakeups.recv_timeout(remaining) {
+                return;
+            }
+        }
+    }
+}
+
+/// Logs `health.changed` if the health code or the healthy flag differs from `last`, and updates `last`.
+fn log_health_change(last: &mut Option<MemberHealth>, current: MemberHealth) {
+    let summary = |health: &MemberHealth| (health.state.code(), health.healthy);
+    if last.as_ref().map(summary) != Some(summary(&current)) {
+        let (level, reason) = summarize_health(&current.state);
+        log::event(
+            level,
+            "health.changed",
+            &[("code", &current.state.code()), ("healthy", &current.healthy), ("reason", &reason)],
+        );
+        *last = Some(current);
+    }
+}
+
+/// Returns the level and the reason with which `health.changed` logs a state. The states of a normal start or stop are
+/// `Info`.
+fn summarize_health(state: &HealthState) -> (LogLevel, String) {
+    let level = match state {
+        // The supervisor's status is long and can advise a forced bootstrap. The supervisor logs its own reason.
+        HealthState::ServerStopped(_) => return (LogLevel::Info, "mariadbd is not running".to_owned()),
+        HealthState::Inconsistent
+        | HealthState::WsrepOff
+        | HealthState::NilStateUuid
+        | HealthState::NonPrimary(_)
+        | HealthState::DiskFault(_)
+        | HealthState::WritesStalled(_)
+        | HealthState::AccessDenied => LogLevel::Error,
+        HealthState::Disconnected
+        | HealthState::NotReady
+        | HealthState::ReadOnly
+        | HealthState::RejectingQueries
+        | HealthState::RecentlyStalled
+        | HealthState::Unresponsive
+        | HealthState::TooManyConnections
+        | HealthState::SqlError(_)
+        | HealthState::NoWsrepStatus
+        | HealthState::Unreachable => LogLevel::Warn,
+        _ => LogLevel::Info,
+    };
+    (level, state.to_string())
+}
+
+/// Logs the result of [`eviction::clear_completed_eviction`].
+fn log_cleanup(result: &Result<bool>) {
+    match result {
+        Ok(false) => {}
+        Ok(true) => log::info("eviction.cleared", &[]),
+        Err(e) => log::warn("eviction.clear_failed", &[("reason", &format!("{e:#}"))]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn health_changes_are_logged_by_severity_and_without_advice() {
+        let states = [HealthState::Joining, HealthState::Unresponsive, HealthState::Inconsistent];
+        assert_eq!(states.map(|state| summarize_health(&state).0), [LogLevel::Info, LogLevel::Warn, LogLevel::Error]);
+        let waiting = HealthState::ServerStopped("to force a bootstrap, add --accept-missing mysql/2".into());
+        assert_eq!(summarize_health(&waiting).1, "mariadbd is not running");
+    }
+}

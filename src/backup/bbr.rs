@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use clap::ValueEnum;
 use host::print_line;
-use protocol::backup::manifest::BackupTrigger;
-use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
+use protocol::rules::restore::{RestoreConsent, check_restore};
 
 use crate::args::RestorePointArgs;
 use crate::context_and_task_lock::BackupContext;
 use crate::create;
+use crate::manifest::BackupTrigger;
 use crate::restore::{print_refusal, restore_cluster};
 use crate::restore_point::RestorePoint;
 

@@ -4,11 +4,11 @@ use anyhow::{Context, Result};
 use galera::transaction_id::BinlogCommitId;
 use host::sql::heartbeat;
 use mysql::Conn;
-use protocol::backup::manifest::{BackupChainPosition, StoredBackup};
-use protocol::backup::member_status::BinlogArchiveState;
+use protocol::backup_status::member_status::BinlogArchiveState;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
+use crate::manifest::{BackupChainPosition, StoredBackup};
 use crate::rules::binlog_chain::{BinlogChainBreak, BinlogSegment, last_commit_in_chain};
 
 /// Target size of an archived binlog segment. A segment ends with the first commit beyond this size.

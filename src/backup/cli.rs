@@ -12,7 +12,6 @@ use host::program::command_line::{self, DaemonArgs};
 use host::program::daemon::Daemon;
 use host::program::open_file_limit;
 use host::program::startup_setup::{self, PathsToPrepare};
-use protocol::backup::manifest::BackupTrigger;
 use protocol::exit_codes::ProgramExit;
 
 use crate::args::{BackupCommand, BackupSourceArgs};
@@ -20,6 +19,7 @@ use crate::bbr::{self, BbrScript};
 use crate::config::BackupConfig;
 use crate::context_and_task_lock::BackupContext;
 use crate::encryption::EncryptionKeys;
+use crate::manifest::BackupTrigger;
 use crate::repository::RepositoryAccess;
 use crate::sandbox::{self, SandboxRole};
 use crate::sql_dump::{DumpSelection, dump_tables};

@@ -17,16 +17,17 @@ use host::program::daemon::Daemon;
 use host::state::state_store::StateStore;
 use host::{clock, sql};
 use mysql::Conn;
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::member_status::{BackupTask, BackupTaskFailure, FinishedBackupTask};
+use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure, FinishedBackupTask};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::epoch::EpochHistory;
 use protocol::types::observation::PeerStatus;
 
 use crate::config::BackupConfig;
 use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
+use crate::manifest::StoredBackup;
 use crate::output::print_wrapped;
 use crate::repository::{BackupRepository, RepositoryAccess};
+use crate::rules::task_failures;
 use crate::sandbox::Sandbox;
 use crate::storage::config::StorageConfig;
 use crate::storage::{Bucket, CloudStorage, DirectoryStorage, ObjectStorage};
@@ -195,9 +196,10 @@ impl BackupContext {
         if self.running_task().is_some() || self.last_failure(failure.task).as_ref() != Some(&failure) {
             Ok(())
         } else if failure.last_success.is_none() {
-            let failure = BackupTaskFailure { last_success: Some(failure.task.last_success(backups)), ..failure };
+            let failure =
+                BackupTaskFailure { last_success: Some(task_failures::last_success(failure.task, backups)), ..failure };
             write_atomically(&file, &serde_json::to_vec(&failure)?, 0o640)
-        } else if failure.is_unresolved(backups) {
+        } else if task_failures::is_unresolved(&failure, backups) {
             Ok(())
         } else {
             remove_durably(&file)

@@ -24,8 +24,7 @@ use host::state::backup_status_file;
 use host::state::state_store::StateStore;
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
-use protocol::backup::member_status::BackupTask;
+use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 
@@ -33,6 +32,7 @@ use crate::binlog::LOCAL_GTID_DOMAIN_ID;
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
+use crate::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
 use crate::mariabackup_log::{self, MariabackupSummary};
 use crate::output::{print_backup_removed, print_wrapped};
 use crate::repository::data_object_key;
@@ -236,7 +236,7 @@ fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[Stor
     let status = backup_status_file::read_backup_status(&context.member.paths.run_dir).unwrap_or_default();
     let newest = backups
         .last()
-        .filter(|newest| !status.archive_state.awaits_backup_after_schema_change(&newest.manifest))
+        .filter(|newest| !status.archive_state.awaits_backup_after_schema_change(&newest.manifest.name))
         .and_then(|newest| newest.manifest.chain_position.as_ref());
     let Some(BackupChainPosition { chain, .. }) = newest.filter(|_| context.config.archive_binlogs) else {
         return Ok(None);

@@ -1,5 +1,5 @@
 //! The `galera-backup` program: full backups, binlog archiving, verification and point-in-time restore.
-//! The decisions are in [`rules`], [`operations::backup`] and [`protocol::backup`].
+//! The decisions are in [`rules`].
 //!
 //! | Area | Modules |
 //! |---|---|
@@ -32,6 +32,7 @@ mod io_guards_and_hashing;
 pub mod list_and_remove;
 pub mod list_transactions;
 mod local_binlog;
+pub mod manifest;
 pub mod mariabackup_log;
 pub mod output;
 mod relay_log;

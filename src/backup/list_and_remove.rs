@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use anyhow::{Result, ensure};
 use host::print_line;
 use host::program::command_line;
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::restore_rules::current_state_uuid_candidates;
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::exit_codes::ProgramExit;
+use protocol::rules::restore::current_state_uuid_candidates;
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 use serde_json::json;
 
 use crate::context_and_task_lock::BackupContext;
+use crate::manifest::StoredBackup;
 use crate::output::json::{backup_to_json, recovery_window_to_json};
 use crate::output::{
     format_authentication_warning, print_backup_removed, print_wrapped, render_backup_entry, render_recovery_window,

@@ -25,7 +25,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail};
 use galera::timestamp::Timestamp;
 use galera::transaction_id::BinlogCommitId;
-use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord};
 use protocol::shell_commands::BACKUP_COMMAND;
 use serde::Serialize;
 
@@ -33,6 +32,7 @@ use crate::authenticated_frames::{FrameReader, FrameWriter};
 use crate::authentication::AuthenticationKeys;
 use crate::encryption::EncryptionKeys;
 use crate::io_guards_and_hashing::HashingStream;
+use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord};
 use crate::rules::binlog_chain::{BinlogSegment, is_segment_expired};
 use crate::storage::ObjectStorage;
 

@@ -7,10 +7,10 @@ use anyhow::Result;
 use host::files::sync_filesystem;
 use host::mariadbd::datadir::DataDir;
 use host::print_line;
-use protocol::backup::member_status::BackupTask;
-use protocol::backup::restore_rules::{RestoreConsent, check_restore};
+use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
+use protocol::rules::restore::{RestoreConsent, check_restore};
 use report::pre_bootstrap_recorder::FullReportRecorder;
 use supervisor::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
 

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::{Context, Result, anyhow, bail};
 use galera::transaction_id::TransactionId;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::recovery_window::RecoveryWindow;
+use protocol::backup_status::recovery_window::RecoveryWindow;
 
 use crate::archived_transaction::{ArchivedTransaction, read_transactions};
 use crate::args::RestorePointArgs;
+use crate::manifest::StoredBackup;
 use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use crate::rules::recovery_target::{

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use host::agent_api::client::AgentClient;
-use protocol::backup::member_status::{BackupTask, MemberBackupStatus};
+use protocol::backup_status::member_status::{BackupTask, MemberBackupStatus};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 

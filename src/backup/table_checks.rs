@@ -8,8 +8,8 @@ use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::LossyUtf8Column;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
-use protocol::backup::manifest::BackupManifest;
 
+use crate::manifest::BackupManifest;
 use crate::repository::CorruptBackupError;
 use crate::table_checksums::checksum_table;
 

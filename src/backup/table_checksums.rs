@@ -7,7 +7,8 @@ use anyhow::Result;
 use host::sql::{LossyUtf8Column, quote_identifier, quote_literal};
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::manifest::TableChecksum;
+
+use crate::manifest::TableChecksum;
 
 /// Selects the 20 largest tables of at most 1000 pages. Uses InnoDB's statistics because they list no views: inspecting
 /// a view could run a client's stored functions with administrator privileges.

@@ -14,11 +14,11 @@ use host::mariadbd;
 use host::mariadbd::datadir::RESTORE_DIR_SUFFIX;
 use host::observe::free_disk_bytes;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
-use protocol::backup::manifest::BackupManifest;
-use protocol::backup::restore_rules::disk_bytes_for_restore;
+use protocol::rules::restore::disk_bytes_for_restore;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
+use crate::manifest::BackupManifest;
 use crate::mariabackup_log::{MariabackupSummary, parse_summary};
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
 use crate::sandbox::Sandbox;

@@ -2,8 +2,7 @@
 
 use anyhow::{Result, ensure};
 use host::files::{rename_durably, sync_filesystem};
-use protocol::backup::abandoned_branch::AbandonedBranch;
-use protocol::backup::member_status::BackupTask;
+use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::terminal_text::wrap_indented;
 
@@ -13,6 +12,7 @@ use crate::context_and_task_lock::BackupContext;
 use crate::output::restore_preview::render_further_window_note;
 use crate::output::{print_wrapped, render_target_transactions};
 use crate::restore_point::{RestorePoint, recovery_request};
+use crate::rules::abandoned_branch::AbandonedBranch;
 use crate::unpack_and_prepare::{PreparedDatadir, prepare_datadir};
 
 /// Unpacks a backup and replays its binlogs up to the restore point. No server is left running on the data.

@@ -3,12 +3,12 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
-use protocol::backup::manifest::{StoredBackup, VerificationResult};
-use protocol::backup::member_status::BackupTask;
-use protocol::backup::recovery_window::WindowBreak;
+use protocol::backup_status::member_status::BackupTask;
+use protocol::backup_status::recovery_window::WindowBreak;
 use protocol::exit_codes::ProgramExit;
 
 use crate::context_and_task_lock::BackupContext;
+use crate::manifest::{StoredBackup, VerificationResult};
 use crate::output::print_wrapped;
 use crate::repository::CorruptBackupError;
 use crate::restore_point::select_backup;

@@ -3,10 +3,10 @@
 use anyhow::{Error, Result};
 use galera::transaction_id::{BinlogCommitId, TransactionId};
 use host::clock;
-use protocol::backup::manifest::{ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult};
 
 use crate::binlog_replay::{ReplayFailed, replay_binlogs};
 use crate::context_and_task_lock::BackupContext;
+use crate::manifest::{ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult};
 use crate::output::print_wrapped;
 use crate::repository::SegmentUnreadable;
 use crate::restore_point::RestorePoint;

@@ -1,9 +1,9 @@
 //! Describes the cluster's recovery window, for the status output and for confirmation prompts.
 
 use galera::timestamp::format_duration_ms;
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::member_status::{BackupSummary, BackupTask, MemberBackupStatus};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::member_status::{BackupSummary, BackupTask, MemberBackupStatus};
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;

@@ -1,12 +1,12 @@
 //! Simulated operator actions: forcing a bootstrap, abandoning a member's data and restoring a backup.
 
 use galera::position::Position;
-use protocol::backup::restore_rules::{
-    RestoreConsent, check_restore, forced_bootstrap_for_restore, plan_restore_epoch, uncontrollable_members,
-};
 use protocol::rules::bootstrap::{FenceCheck, ForcedBootstrap, ForcedBootstrapExpiry};
 use protocol::rules::join::{self, AbandonDataLoss};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::rules::restore::{
+    RestoreConsent, check_restore, forced_bootstrap_for_restore, plan_restore_epoch, uncontrollable_members,
+};
 use protocol::supervisor::transitions::replace_data::{AbandonOptions, InstallBackupParams};
 use protocol::supervisor::transitions::stop::StopReason;
 use protocol::types::observation::PeerStatus;

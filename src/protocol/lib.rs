@@ -34,7 +34,7 @@
 //! | [`supervisor`] | State machine of the process that starts, watches and stops one `mariadbd` |
 //! | [`coordinator`] | State machine that fences the members, bootstraps the cluster and joins the rest |
 //! | [`maintenance`] | Maintenance mode, which suspends automatic actions |
-//! | [`backup`] | Backup and restore types and rules that other crates share |
+//! | [`backup_status`] | What members publish about their backups |
 //! | [`exit_codes`], [`log_event`] | Process exit codes and log events |
 //! | [`mod@format`], [`terminal_text`], [`member_table`] | Formatting for an 80-column terminal |
 //! | [`operator_instruction`], [`shell_commands`] | Instructions and commands suggested to the operator |
@@ -43,7 +43,7 @@
 
 #[cfg(any(test, feature = "testing"))]
 pub mod arbitrary;
-pub mod backup;
+pub mod backup_status;
 pub mod coordinator;
 pub mod exit_codes;
 #[cfg(any(test, feature = "testing"))]

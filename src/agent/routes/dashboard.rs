@@ -16,7 +16,7 @@ use diagnostics::journal_event::JournalEvent;
 use diagnostics::status_page::StatusPage;
 use diagnostics::status_page::overview::ClusterOverview;
 use galera::timestamp::format_duration_ms;
-use protocol::backup::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::types::observation::PeerStatus;
 use sha2::{Digest, Sha256};
 

@@ -14,8 +14,8 @@ use diagnostics::consistency_summary::data_check_result;
 use diagnostics::status_page::overview::is_writer;
 use galera::timestamp::Timestamp;
 use host::agent_api::routes;
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::member_status::BackupTask;
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::member_status::BackupTask;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::health::MemberHealth;
@@ -247,7 +247,7 @@ fn write_process_metrics(writer: &mut MetricsWriter) {
 
 #[cfg(test)]
 mod tests {
-    use protocol::backup::member_status::{BackupTaskFailure, MemberBackupStatus};
+    use protocol::backup_status::member_status::{BackupTaskFailure, MemberBackupStatus};
     use protocol::fixtures::down_member;
     use protocol::types::arbitrator::ArbitratorPollResult;
 

@@ -15,20 +15,21 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::state::backup_status_file;
 use host::{clock, log};
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::member_status::{
+use protocol::backup_status::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
 };
-use protocol::backup::recovery_window::RecoveryWindow;
+use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
 use crate::binlog_archive;
 use crate::context_and_task_lock::BackupContext;
+use crate::manifest::StoredBackup;
 use crate::rules::binlog_chain::BinlogSegment;
 use crate::rules::retention::is_in_future;
 use crate::rules::task_assignment_and_schedule::should_archive_binlogs;
+use crate::rules::task_failures;
 use crate::storage::config::StorageConfig;
 
 /// Number of recent backups included in the member's status, in addition to the newest verified one and the one
@@ -127,7 +128,7 @@ impl BackupDaemon<'_> {
                 .iter()
                 .flatten()
                 .last()
-                .is_some_and(|newest| before.awaits_backup_after_schema_change(&newest.manifest));
+                .is_some_and(|newest| before.awaits_backup_after_schema_change(&newest.manifest.name));
             let result = match backups.filter(|_| should_archive_binlogs(&peers, local_name)) {
                 _ if altered => Ok(before),
                 Some(backups) => {
@@ -176,11 +177,10 @@ impl BackupDaemon<'_> {
         let state = self.lock_state();
         let backups = state.backups.as_deref().unwrap_or_default();
         let is_unresolved = |entry: &BackupTaskFailure| {
-            !(entry.reason.is_empty() && running_task.is_some()) && entry.is_unresolved(backups)
+            !(entry.reason.is_empty() && running_task.is_some()) && task_failures::is_unresolved(entry, backups)
         };
         let [take, verify, prune] = failures.map(|failure| failure.filter(is_unresolved));
-        let verify =
-            verify.or_else(|| BackupTaskFailure::from_corrupt_newest_backup(backups, &self.context.member.instance));
+        let verify = verify.or_else(|| task_failures::corrupt_newest_backup(backups, &self.context.member.instance));
         let failures = [state.list_failure.clone(), state.authentication_failure.clone(), take, verify, prune]
             .into_iter()
             .flatten()

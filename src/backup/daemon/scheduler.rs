@@ -11,15 +11,15 @@ use galera::timestamp::Timestamp;
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::processes::child_command::own_program_command;
 use host::{clock, log, sql};
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure};
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::exit_codes::ProgramExit;
 
 use super::BackupDaemon;
 use super::segment_cache::SegmentCache;
 use crate::config::CronSchedule;
 use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
+use crate::manifest::StoredBackup;
 use crate::output::format_authentication_warning;
 use crate::repository::{BackupInventory, ForeignRepository};
 use crate::rules::coverage::BackupCoverage;

@@ -1,11 +1,11 @@
 //! The `--json` output of `galera-ctl backup`. Times are RFC 3339 in UTC.
 
 use galera::timestamp::Timestamp;
-use protocol::backup::manifest::{StoredBackup, VerificationResult};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use serde_json::{Value, json};
 
 use crate::archived_transaction::ArchivedTransaction;
+use crate::manifest::{StoredBackup, VerificationResult};
 use crate::row_changes::TableChange;
 use crate::rules::coverage::BackupReach;
 

@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 
 use galera::uuid::Uuid;
 use host::print_line;
-use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::archived_transaction::ArchivedTransaction;
+use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use crate::rules::coverage::BackupReach;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
 use crate::table_checks::format_table_list;

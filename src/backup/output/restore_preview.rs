@@ -3,20 +3,21 @@
 use std::fmt::{self, Display};
 
 use galera::timestamp::format_duration_ms;
-use protocol::backup::abandoned_branch::AbandonedBranch;
-use protocol::backup::manifest::{BackupManifest, StoredBackup};
-use protocol::backup::recovery_window::RecoveryWindow;
-use protocol::backup::restore_rules::{
-    cluster_state_uuid, data_discarded_by_restore, disk_bytes_for_restore, possibly_serving_members,
-    removed_members_with_possible_commits, uncontrollable_members,
-};
+use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::format_bytes;
+use protocol::rules::restore::{
+    cluster_state_uuid, disk_bytes_for_restore, possibly_serving_members, removed_members_with_possible_commits,
+    uncontrollable_members,
+};
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
 use super::json::{recovery_window_to_json, transaction_to_json};
 use super::{format_labeled_line, format_non_innodb_warning, render_backup_details, render_target_transactions};
+use crate::manifest::{BackupManifest, StoredBackup};
+use crate::rules::abandoned_branch::AbandonedBranch;
+use crate::rules::discarded_data::data_discarded_by_restore;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan};
 
 /// Description of a pending restore: the backup, the data to be discarded, the disk space and the steps.

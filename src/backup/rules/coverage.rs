@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use galera::transaction_id::{BinlogCommitId, TransactionId};
-use protocol::backup::abandoned_branch::AbandonedBranch;
-use protocol::backup::manifest::{ReplayFailure, ReplayRecord, StoredBackup};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::types::epoch::EpochHistory;
 
+use super::abandoned_branch::AbandonedBranch;
 use super::binlog_chain::BinlogSegment;
+use crate::manifest::{ReplayFailure, ReplayRecord, StoredBackup};
 
 /// How far one backup can be restored with the archived binlogs.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,14 +1,19 @@
-//! Pure decisions that only `galera-backup` needs. Rules shared with other programs are in [`protocol::backup`].
-//! Binlog chains, coverage and retention are in [`operations::backup`].
+//! The pure decisions of `galera-backup`. Whether the cluster may be restored is decided by [`protocol::rules::restore`].
 //!
 //! - [`task_assignment_and_schedule`]: which member takes, verifies and archives, and when.
-//! - [`recovery_target`]: which archived transactions a restore applies.
+//! - [`task_failures`]: whether a failed task has succeeded since.
+//! - [`binlog_chain`], [`coverage`], [`retention`]: gapless sequences of segments, the recovery window, and expiry.
+//! - [`recovery_target`], [`restored_gtids`]: which archived transactions a restore applies.
+//! - [`abandoned_branch`], [`discarded_data`]: what a restore would bring back or lose.
 
+pub mod abandoned_branch;
 pub mod binlog_chain;
 pub mod coverage;
+pub mod discarded_data;
 pub mod recovery_target;
 pub mod restored_gtids;
 pub mod retention;
 pub mod task_assignment_and_schedule;
+pub mod task_failures;
 #[cfg(test)]
 pub mod tests;

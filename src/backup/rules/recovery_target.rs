@@ -7,12 +7,12 @@ use std::ops::RangeInclusive;
 
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, TransactionId};
-use protocol::backup::manifest::{BackupChainPosition, BackupManifest, StoredBackup};
-use protocol::backup::recovery_window::RecoveryWindow;
+use protocol::backup_status::recovery_window::RecoveryWindow;
 
 use super::binlog_chain::BinlogSegment;
 use super::coverage::BackupCoverage;
 use crate::archived_transaction::ArchivedTransaction;
+use crate::manifest::{BackupChainPosition, BackupManifest, StoredBackup};
 
 /// The point in time at which a restore stops applying binlogs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

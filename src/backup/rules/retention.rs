@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use galera::timestamp::Timestamp;
-use protocol::backup::manifest::StoredBackup;
+
+use crate::manifest::StoredBackup;
 
 /// Returns whether `time` is so far ahead of `now` that one of the two clocks must be wrong.
 pub fn is_in_future(time: Timestamp, now: Timestamp) -> bool {

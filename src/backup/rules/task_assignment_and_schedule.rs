@@ -7,18 +7,18 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::manifest::{BackupManifest, BackupTrigger, StoredBackup};
-use protocol::backup::member_status::{
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::member_status::{
     BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
 };
-use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
 use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::rules::restore::{cluster_state_uuid, disk_bytes_for_restore};
 use protocol::types::observation::{Observation, PeerStatus};
 
 use super::retention::is_in_future;
+use crate::manifest::{BackupManifest, BackupTrigger, StoredBackup};
 
 /// The reason why no member can take a backup at the moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -190,7 +190,7 @@ fn is_chain_broken(peers: &[PeerStatus], newest: &BackupManifest) -> bool {
         BinlogArchiveState::BinlogGap { backup } => *backup == newest.name,
         _ => false,
     };
-    states().any(|state| state.awaits_backup_after_schema_change(newest))
+    states().any(|state| state.awaits_backup_after_schema_change(&newest.name))
         || states().any(has_gap)
             && !states().any(|state| matches!(state, BinlogArchiveState::Archiving | BinlogArchiveState::Standby))
 }

@@ -14,28 +14,28 @@ use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid};
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
-use protocol::backup::manifest::{
-    BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult,
-};
-use protocol::backup::member_status::{
+use protocol::backup_status::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
 };
-use protocol::backup::restore_rules::{
-    self, DiscardedData, RestoreConsent, check_restore, data_discarded_by_restore, plan_restore_epoch,
-};
 use protocol::fixtures::*;
+use protocol::rules::restore::{RestoreConsent, check_restore, plan_restore_epoch};
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 
 use super::binlog_chain::{
     BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain, segments_to_replay,
 };
+use super::discarded_data::{DiscardedData, data_discarded_by_restore};
 use super::retention::expired_backups;
 use super::task_assignment_and_schedule::{
     AssignedTaskProgress, DueTask, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks,
     is_restore_running, select_backup_source, select_verifier, should_archive_binlogs,
 };
 use crate::binlog::BinlogTransaction;
+use crate::manifest::{
+    BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult,
+};
+use crate::rules::task_failures;
 
 /// Returns the timestamp of transaction `n`. In these tests, `n` is also its GTID sequence number and its seqno.
 fn time(n: u64) -> Timestamp {
@@ -432,7 +432,7 @@ fn verifier_needs_space_and_archiver_needs_quorum() {
 
 #[test]
 fn due_tasks_follow_schedule_and_chain_state() {
-    use protocol::backup::member_status::BackupTask::{Take, Verify};
+    use protocol::backup_status::member_status::BackupTask::{Take, Verify};
     let never = DueTaskInputs {
         now: time(9),
         last_backup_slot: None,
@@ -499,7 +499,7 @@ fn due_tasks_follow_schedule_and_chain_state() {
 
 #[test]
 fn restore_is_refused_without_consent_members_or_space() {
-    use protocol::backup::restore_rules::RestoreRefused::*;
+    use protocol::rules::restore::RestoreRefused::*;
     let (nothing, stop) =
         (RestoreConsent::default, || RestoreConsent { stop_cluster: true, ..RestoreConsent::default() });
     let without = |name: &str| RestoreConsent { accept_missing: vec![name.into()], ..stop() };
@@ -536,7 +536,10 @@ fn restore_is_refused_without_consent_members_or_space() {
     check_all_rows(rows, |(peers, consent, expected)| {
         assert_eq!(check_restore(&peers, "mysql/0", &consent, 100), expected)
     });
-    assert_eq!(restore_rules::primary_member_names(&cluster_with_third(down_member(2, 9))), ["mysql/0", "mysql/1"]);
+    assert_eq!(
+        protocol::rules::restore::primary_member_names(&cluster_with_third(down_member(2, 9))),
+        ["mysql/0", "mysql/1"]
+    );
     assert!(matches!(
         check_restore(&all_members(|n| synced(n).in_maintenance()), "mysql/0", &stop(), 0),
         Err(Maintenance(_))
@@ -652,10 +655,14 @@ fn backup_status_raises_the_matching_warnings() {
         (BackupTask::Verify, "6*", false),
     ];
     check_all_rows(rows, |(task, stored, unresolved)| {
-        assert_eq!(failure(task).is_unresolved(&stored_backups(stored)), unresolved, "{task:?} {stored}")
+        assert_eq!(
+            task_failures::is_unresolved(&failure(task), &stored_backups(stored)),
+            unresolved,
+            "{task:?} {stored}"
+        )
     });
     assert_eq!(
-        ["mysql/1", "mysql/2"].map(|local_name| BackupTaskFailure::from_corrupt_newest_backup(
+        ["mysql/1", "mysql/2"].map(|local_name| task_failures::corrupt_newest_backup(
             &stored_backups("1* 2!"),
             local_name
         )

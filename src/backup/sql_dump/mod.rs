@@ -12,7 +12,7 @@ use host::program::progress_meter::ProgressMeter;
 use host::sql::unsupported_tables::find_non_innodb_tables;
 use host::sql::{LossyUtf8Column, quote_literal};
 use mysql::prelude::Queryable;
-use protocol::backup::member_status::BackupTask;
+use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::unsupported_tables::TableCountWithExamples;
 

@@ -3,13 +3,13 @@
 
 use std::fmt;
 
-use protocol::backup::restore_rules::InterruptedRestore;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::operator_instruction::OperatorInstruction;
 use protocol::rules::bootstrap::plan::BootstrapWaitReason;
 use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, MemberBlockerOrLoss};
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
+use protocol::rules::restore::InterruptedRestore;
 use protocol::rules::start_decision::OperatorRequiredReason;
 use protocol::shell_commands::{
     ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, SQL_CLIENT_COMMAND, ShellCommand,

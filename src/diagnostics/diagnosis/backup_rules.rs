@@ -1,7 +1,7 @@
 //! Rules that raise warnings about backups and binlog archiving.
 
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure};
 
 use super::cluster_snapshot::ClusterSnapshot;
 use super::warning::ClusterWarning;

@@ -5,10 +5,10 @@
 
 use galera::gvwstate::SavedView;
 use galera::position::ComparablePositions;
-use protocol::backup::restore_rules::find_interrupted_restore;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
 use protocol::rules::bootstrap::{self, BootstrapEvidence, BootstrapRefused, FenceCheck, find_automatic_proof};
 use protocol::rules::force_advice::advise_forced_bootstrap;
+use protocol::rules::restore::find_interrupted_restore;
 use protocol::rules::start_decision::operator_required_reason;
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};

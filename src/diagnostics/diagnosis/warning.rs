@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use protocol::backup::member_status::{BackupTaskFailure, BinlogArchiveState};
-use protocol::backup::recovery_window::RecoveryWindow;
+use protocol::backup_status::member_status::{BackupTaskFailure, BinlogArchiveState};
+use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::shell_commands::{REJOIN_COMMAND, errand_command};
 use protocol::types::disk_usage::DiskSpace;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
-use protocol::backup::recovery_window::RecoveryWindow;
+use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::switchover::{ProxyStatus, SwitchoverRefused, agreed_writer_index};

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use protocol::backup::member_status::MemberBackupStatus;
+use protocol::backup_status::member_status::MemberBackupStatus;
 
 use crate::clock::BootInstant;
 use crate::files::write_atomically;

@@ -4,8 +4,8 @@
 //! the disk is about to fill. They are then purged too: a gap in the binlog archive ends with the next full backup,
 //! which the job takes automatically, whereas full disks stop all writes.
 
-use crate::backup::cluster_status::ClusterBackupStatus;
-use crate::backup::member_status::BinlogArchiveState;
+use crate::backup_status::cluster_status::ClusterBackupStatus;
+use crate::backup_status::member_status::BinlogArchiveState;
 use crate::types::observation::HostStatus;
 
 /// Upper bound for the age of a backup status that was polled from an agent.

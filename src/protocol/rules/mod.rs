@@ -15,6 +15,7 @@
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`start_decision`]: the start decision, which combines the join, PC recovery and bootstrap rules.
 //! - [`joint_bootstrap`], [`force_advice`], [`primary_origin`]: joint, forced and manual bootstraps.
+//! - [`restore`]: whether the cluster may be restored from a backup, and the epoch that this starts.
 //! - [`donor_selection`]: which members can donate a state transfer.
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
 //! - [`arbitrator`]: when `garbd` starts and stops.
@@ -46,6 +47,7 @@ pub mod position;
 pub mod primary_component;
 pub mod primary_origin;
 pub mod repair;
+pub mod restore;
 pub mod rolling_work;
 pub mod stall_damping;
 pub mod start_decision;

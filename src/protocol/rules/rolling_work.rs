@@ -9,7 +9,7 @@ use galera::uuid::Uuid;
 use super::health::{HealthState, evaluate_health, has_write_impairment};
 use super::leave::{BoshStopIntent, LeaveRefused, check_leave};
 use super::switchover::{STRICT_HEALTH_POLICY, SwitchoverRefused, choose_switchover_target};
-use crate::backup::member_status::BackupTask;
+use crate::backup_status::member_status::BackupTask;
 use crate::maintenance::ClusterMaintenance;
 use crate::types::observation::{PeerStatus, SupervisorPhase};
 

@@ -19,17 +19,17 @@ use host::config::MemberConfig;
 use host::net::control_socket::send_request;
 use host::random::random_uuid;
 use host::{log, print_line};
-use protocol::backup::restore_rules::{
-    RestoreConsent, check_consent_to_stop_serving_members, check_restore, cluster_state_uuid,
-    current_state_uuid_candidates, forced_bootstrap_for_restore, observation_if_supervisor_responds,
-    plan_restore_epoch, primary_member_names,
-};
 use protocol::coordinator::{
     CommandResult, Coordinator, CoordinatorMode, MAX_ATTEMPTS, MemberCommand, fencing_coordinator,
 };
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{self, format_names};
 use protocol::rules::bootstrap::ForcedBootstrap;
+use protocol::rules::restore::{
+    RestoreConsent, check_consent_to_stop_serving_members, check_restore, cluster_state_uuid,
+    current_state_uuid_candidates, forced_bootstrap_for_restore, observation_if_supervisor_responds,
+    plan_restore_epoch, primary_member_names,
+};
 use protocol::shell_commands::REJOIN_COMMAND;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::Member;

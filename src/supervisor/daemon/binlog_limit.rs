@@ -10,7 +10,7 @@ use host::files::disk_usage;
 use host::state::journal::Journal;
 use host::{log, sql};
 use mysql::prelude::Queryable;
-use protocol::backup::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::rules::binlog_limit::{BinlogPurge, plan_binlog_purge, unarchived_secs};
 use protocol::types::observation::PeerStatus;
 use serde_json::json;

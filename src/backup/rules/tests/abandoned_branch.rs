@@ -1,11 +1,11 @@
 //! Tests of restores and recovery windows whose binlogs pass the start of a later epoch.
 
-use protocol::backup::abandoned_branch::AbandonedBranch;
-use protocol::backup::recovery_window::WindowBreak;
+use protocol::backup_status::recovery_window::WindowBreak;
 use protocol::state::MemberStateFields;
 use protocol::types::epoch::Epoch;
 
 use super::*;
+use crate::rules::abandoned_branch::AbandonedBranch;
 use crate::rules::coverage::BackupCoverage;
 
 #[test]

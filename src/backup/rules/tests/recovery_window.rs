@@ -2,13 +2,14 @@
 
 use galera::transaction_id::TransactionId;
 use proptest::prelude::*;
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::manifest::{ReplayFailure, ReplayRecord};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 
 use super::*;
+use crate::manifest::{ReplayFailure, ReplayRecord};
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::recovery_target::{RecoveryRequest, RecoveryTarget};
+use crate::rules::task_failures;
 
 /// Builds segments from a list such as `1-3 3-5`. A leading `b` puts a segment into a second chain.
 fn segments(all: &str) -> Vec<BinlogSegment> {
@@ -270,7 +271,7 @@ fn failure_is_resolved_by_a_later_success_whatever_the_clocks_say() {
     check_all_rows(rows, |(task, last_success, stored, expected, case)| {
         for failed_at in [time(0), time(1000)] {
             let failure = BackupTaskFailure { task, failed_at, reason: "full".into(), last_success };
-            assert_eq!(failure.is_unresolved(&backups(stored)), expected, "{case}");
+            assert_eq!(task_failures::is_unresolved(&failure, &backups(stored)), expected, "{case}");
         }
     });
 }

@@ -1,14 +1,12 @@
 //! Tests with more than one state UUID, as found after a restore or after the loss of all disks.
 
 use diagnostics::diagnosis::advice::OperatorStep;
-use protocol::backup::cluster_status::ClusterBackupStatus;
-use protocol::backup::restore_rules::{
-    current_state_uuid_candidates, find_interrupted_restore, forced_bootstrap_for_restore,
-};
+use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::rules::bootstrap::{
     BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrapRefused, MemberBlockerOrLoss, prove_forced,
 };
 use protocol::rules::position::LastRunEvidence;
+use protocol::rules::restore::{current_state_uuid_candidates, find_interrupted_restore, forced_bootstrap_for_restore};
 use protocol::state::MemberState;
 use protocol::types::position_status::{PositionSource, PositionStatus};
 

@@ -1,7 +1,7 @@
 //! Tests of the operator advice as values, independent of its wording.
 
-use protocol::backup::restore_rules::InterruptedRestore;
 use protocol::operator_instruction::OperatorInstruction;
+use protocol::rules::restore::InterruptedRestore;
 use protocol::types::disk_usage::DiskUsage;
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::WriteStall;

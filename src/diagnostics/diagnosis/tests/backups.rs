@@ -2,8 +2,8 @@
 
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, TransactionId};
-use protocol::backup::member_status::{BackupSummary, BackupTask, BackupTaskFailure, MemberBackupStatus};
-use protocol::backup::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::backup_status::member_status::{BackupSummary, BackupTask, BackupTaskFailure, MemberBackupStatus};
+use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 
 use super::*;
 use crate::backup_summary::{backup_summary_before_abandon, render_backup_line};

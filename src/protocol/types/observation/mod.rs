@@ -32,7 +32,7 @@ use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
 use super::process_and_crashes::{CrashStats, ServerProcess};
 use super::unsupported_tables::UnsupportedTables;
-use crate::backup::member_status::MemberBackupStatus;
+use crate::backup_status::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
 use crate::rules::switchover::ProxyStatus;
 use crate::state::MemberState;

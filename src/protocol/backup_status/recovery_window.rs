@@ -7,8 +7,6 @@ use galera::transaction_id::{BinlogCommitId, TransactionId};
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-use super::manifest::ReplayFailure;
-
 /// The most recent period without a gap to which the cluster can be restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryWindow {
@@ -82,15 +80,6 @@ impl Display for WindowBreak {
                     "the window ends on a branch that the cluster abandoned in a bootstrap at seqno {diverged_at}"
                 )
             }
-        }
-    }
-}
-
-impl From<&ReplayFailure> for WindowBreak {
-    fn from(failure: &ReplayFailure) -> WindowBreak {
-        match failure.clone() {
-            ReplayFailure::Transaction { id, time, reason } => Self::ReplayFailed { transaction: id, time, reason },
-            ReplayFailure::Segment { after, reason, .. } => Self::UnreadableSegment { after, reason },
         }
     }
 }

@@ -6,6 +6,7 @@ use galera::position::Position;
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid, TransactionId};
 use galera::uuid::Uuid;
+use protocol::backup_status::recovery_window::WindowBreak;
 use serde::{Deserialize, Serialize};
 
 /// Metadata recorded when a backup is taken, stored next to its data as `backup.json`.
@@ -205,4 +206,13 @@ pub struct BackupChainPosition {
     pub last_gtid: Gtid,
     /// Latest timestamp among the transactions logged while the backup was taken.
     pub time: Timestamp,
+}
+
+impl From<&ReplayFailure> for WindowBreak {
+    fn from(failure: &ReplayFailure) -> WindowBreak {
+        match failure.clone() {
+            ReplayFailure::Transaction { id, time, reason } => Self::ReplayFailed { transaction: id, time, reason },
+            ReplayFailure::Segment { after, reason, .. } => Self::UnreadableSegment { after, reason },
+        }
+    }
 }

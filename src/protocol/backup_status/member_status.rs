@@ -6,7 +6,6 @@ use galera::position::Position;
 use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use super::recovery_window::RecoveryWindow;
 
 /// Status of the `backup` job on one member. Ages are measured with that member's clock.
@@ -55,20 +54,6 @@ pub enum BackupTask {
     Prune,
 }
 
-impl BackupTask {
-    /// Returns the sequence number that marks this task's last success: that of the newest backup, or for a
-    /// verification that of the newest record of a passed one. Returns 0 if there is none.
-    pub fn last_success(self, backups: &[StoredBackup]) -> u64 {
-        let sequence_number = |backup: &StoredBackup| match self {
-            BackupTask::Verify => {
-                backup.verification.as_ref().filter(|_| backup.is_fully_verified()).map(|record| record.sequence_number)
-            }
-            _ => Some(backup.manifest.sequence_number),
-        };
-        backups.iter().filter_map(sequence_number).max().unwrap_or(0)
-    }
-}
-
 impl Display for BackupTask {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -113,31 +98,9 @@ pub struct BackupTaskFailure {
     pub failed_at: Timestamp,
     /// Error message; empty if the process was killed before it could record one.
     pub reason: String,
-    /// The task's [last success](BackupTask::last_success) in the first listing of the repository after the failure.
+    /// The sequence number of the task's last success, in the first listing of the repository after the failure.
     /// `None` until the daemon has made that listing.
     pub last_success: Option<u64>,
-}
-
-impl BackupTaskFailure {
-    /// Returns a verification failure if member `local_name` found the newest backup to be corrupt.
-    pub fn from_corrupt_newest_backup(backups: &[StoredBackup], local_name: &str) -> Option<BackupTaskFailure> {
-        let VerificationRecord { verified_at, member, result: VerificationResult::Corrupt { reason }, .. } =
-            backups.last()?.verification.as_ref()?
-        else {
-            return None;
-        };
-        (member == local_name).then(|| BackupTaskFailure {
-            task: BackupTask::Verify,
-            failed_at: *verified_at,
-            reason: reason.clone(),
-            last_success: None,
-        })
-    }
-
-    /// Returns whether the failed task has not succeeded on any member since the failure.
-    pub fn is_unresolved(&self, backups: &[StoredBackup]) -> bool {
-        self.last_success.is_none_or(|before| self.task.last_success(backups) <= before)
-    }
 }
 
 impl Display for BackupTaskFailure {
@@ -176,9 +139,9 @@ pub enum BinlogArchiveState {
 }
 
 impl BinlogArchiveState {
-    /// Returns whether the member made a local schema change after the `newest` backup, and so waits for a new backup.
-    pub fn awaits_backup_after_schema_change(&self, newest: &BackupManifest) -> bool {
-        matches!(self, BinlogArchiveState::LocalSchemaChange { backup } if *backup == newest.name)
+    /// Returns whether the member made a local schema change after the newest backup, and so waits for a new one.
+    pub fn awaits_backup_after_schema_change(&self, newest_name: &str) -> bool {
+        matches!(self, BinlogArchiveState::LocalSchemaChange { backup } if *backup == newest_name)
     }
 }
 

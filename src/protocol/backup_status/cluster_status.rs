@@ -5,7 +5,7 @@ use galera::uuid::Uuid;
 
 use super::member_status::{BackupSummary, BinlogArchiveState, MemberBackupStatus};
 use super::recovery_window::RecoveryWindow;
-use super::restore_rules::current_state_uuid_candidates;
+use crate::rules::restore::current_state_uuid_candidates;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::Observation;
 

@@ -14,7 +14,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::rules::restore::{RestoreConsent, check_restore};
 
 use crate::args::RestorePointArgs;
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::create;
 use crate::manifest::BackupTrigger;
 use crate::restore::{print_refusal, restore_cluster};

@@ -6,7 +6,7 @@ use host::sql::heartbeat;
 use mysql::Conn;
 use protocol::backup_status::member_status::BinlogArchiveState;
 
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::manifest::{BackupChainPosition, StoredBackup};
 use crate::rules::binlog_chain::{BinlogChainBreak, BinlogSegment, last_commit_in_chain};

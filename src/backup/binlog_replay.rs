@@ -22,13 +22,13 @@ use mysql::{Conn, Row};
 
 use crate::archived_transaction::read_transactions;
 use crate::binlog::BINLOG_MAGIC;
-use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::DiskReserveWriter;
+use crate::context::BackupContext;
+use crate::io_guards::DiskReserveWriter;
+use crate::prepared_datadir::PreparedDatadir;
 use crate::relay_log::{RelayLogWriter, parse_applied_count};
 use crate::restore_point::RestorePoint;
 use crate::scratch_server::ScratchServer;
 use crate::segment_fetcher::SpooledBinlog;
-use crate::unpack_and_prepare::PreparedDatadir;
 
 /// Size of the relay log that is written and applied in one batch. A batch may exceed it by one transaction.
 const RELAY_BATCH_BYTES: u64 = 512 << 20;

@@ -17,14 +17,14 @@ use protocol::exit_codes::ProgramExit;
 use crate::args::{BackupCommand, BackupSourceArgs};
 use crate::bbr::{self, BbrScript};
 use crate::config::BackupConfig;
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::encryption::EncryptionKeys;
 use crate::manifest::BackupTrigger;
 use crate::repository::RepositoryAccess;
 use crate::sandbox::{self, SandboxRole};
 use crate::sql_dump::{DumpSelection, dump_tables};
 use crate::storage::config::StorageConfig;
-use crate::{create, daemon, list_and_remove, list_transactions, restore, unpack_command, verify};
+use crate::{create, daemon, list_transactions, repository_commands, restore, unpack_command, verify};
 
 /// Time that `--stop` waits for the backup daemon to exit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -140,7 +140,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         command_line::print_error("warning", "authentication is off, so forged files are not detected");
     }
     if arguments.only_reads_backups() {
-        list_and_remove::warn_about_ignored_files(&context)?;
+        repository_commands::warn_about_ignored_files(&context)?;
     }
     if let Some(BackupSubcommand::Operator(BackupCommand::Verify { .. })) = arguments.command {
         // Refuse now, and not hours later when the result is recorded.
@@ -148,7 +148,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     let is_directory = matches!(context.config.storage, StorageConfig::Directory(_));
     if arguments.only_reads_backups() && is_directory && arguments.source.from_deployment.is_none() {
-        list_and_remove::warn_about_backups_on_other_members(&context)?;
+        repository_commands::warn_about_backups_on_other_members(&context)?;
     }
     match &arguments.command {
         None => create::run_backup_errand(&context),
@@ -167,7 +167,7 @@ fn run_operator_command(
 ) -> Result<ProgramExit> {
     match command {
         BackupCommand::Take { .. } => create::create_backup_and_prune(context, BackupTrigger::Operator),
-        BackupCommand::List { json } => list_and_remove::list_backups(context, *json),
+        BackupCommand::List { json } => repository_commands::list_backups(context, *json),
         BackupCommand::Transactions(args) => list_transactions::list_transactions(context, args),
         BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
         BackupCommand::Verify { backup, .. } => verify::verify_backup_locally(context, backup.as_deref()),
@@ -178,7 +178,7 @@ fn run_operator_command(
             dump_tables(context, target, &selection)
         }
         BackupCommand::Unpack(target) => unpack_command::extract_datadir(context, target),
-        BackupCommand::Remove { backup } => list_and_remove::remove_backup(context, backup),
+        BackupCommand::Remove { backup } => repository_commands::remove_backup(context, backup),
     }
 }
 

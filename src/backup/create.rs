@@ -29,21 +29,21 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 
 use crate::binlog::LOCAL_GTID_DOMAIN_ID;
-use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
+use crate::context::BackupContext;
+use crate::io_guards::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
 use crate::mariabackup_log::{self, MariabackupSummary};
 use crate::output::{print_backup_removed, print_wrapped};
+use crate::prepared_datadir::wait_for_mariabackup;
 use crate::repository::data_object_key;
 use crate::rules::binlog_chain::last_commit_in_chain;
 use crate::rules::retention::expired_backups;
-use crate::rules::task_assignment_and_schedule::{NoBackupSourceReason, is_restore_running, select_backup_source};
+use crate::rules::task_assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::run_or_follow_task::run_or_follow_task;
 use crate::server_settings::query_server_settings;
 use crate::server_wait_reporter::ServerWaitReporter;
 use crate::table_checksums::TableChecksumSample;
-use crate::unpack_and_prepare::wait_for_mariabackup;
 
 /// Implements the `backup` errand. Succeeds only if this member or the selected backup source has taken a backup.
 pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {

@@ -8,7 +8,7 @@ use protocol::shell_commands::BACKUP_COMMAND;
 
 use crate::archived_transaction::ArchivedTransaction;
 use crate::args::TransactionsArgs;
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::output::json::transaction_to_json;
 use crate::output::print_wrapped;
 use crate::restore_point::{RestorePoint, archive_gap, select_backup};

@@ -11,7 +11,7 @@ use galera::transaction_id::{BinlogCommitId, Gtid};
 
 use crate::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, EVENT_HEADER_BYTES, TransactionCounter};
 use crate::binlog_reader::BinlogReader;
-use crate::io_guards_and_hashing::DiskReserveWriter;
+use crate::io_guards::DiskReserveWriter;
 use crate::repository::CHUNK_BYTES;
 use crate::rules::recovery_target::ReplayPlan;
 

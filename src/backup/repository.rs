@@ -31,7 +31,7 @@ use serde::Serialize;
 use crate::authenticated_frames::{FrameReader, FrameWriter};
 use crate::authentication::AuthenticationKeys;
 use crate::encryption::EncryptionKeys;
-use crate::io_guards_and_hashing::HashingStream;
+use crate::hashing_stream::HashingStream;
 use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord};
 use crate::rules::binlog_chain::{BinlogSegment, is_segment_expired};
 use crate::storage::ObjectStorage;

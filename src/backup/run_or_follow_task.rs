@@ -11,9 +11,9 @@ use protocol::backup_status::member_status::{BackupTask, MemberBackupStatus};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::output::print_wrapped;
-use crate::rules::task_assignment_and_schedule::{AssignedTaskProgress, assigned_task_progress};
+use crate::rules::task_assignment::{AssignedTaskProgress, assigned_task_progress};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 

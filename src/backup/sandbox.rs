@@ -36,7 +36,7 @@ use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{self, Gid, Group, Uid, User};
 
-use crate::io_guards_and_hashing::KillOnDropChild;
+use crate::io_guards::KillOnDropChild;
 
 /// User and group ID of the sandbox. It needs no account: Debian, systemd and BOSH never assign it, and it is within
 /// the 16-bit range that containers map.
@@ -166,7 +166,7 @@ impl Sandbox {
     }
 
     /// Builds a command that runs `program` as the sandbox user. Otherwise like
-    /// [`crate::io_guards_and_hashing::command_killed_with_parent`].
+    /// [`crate::io_guards::command_killed_with_parent`].
     pub fn command(&self, program: &Path) -> Command {
         let mut command = external_command("setsid");
         // Without privileges, `uid` and `gid` change only the effective IDs. `setpriv` then changes the others.

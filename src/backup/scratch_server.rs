@@ -18,10 +18,10 @@ use host::sql::{self, LossyUtf8Column};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
-use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::{KillOnDropChild, run_with_stall_timeout};
+use crate::context::BackupContext;
+use crate::io_guards::{KillOnDropChild, run_with_stall_timeout};
+use crate::prepared_datadir::PreparedDatadir;
 use crate::tool_errors::server_startup_error;
-use crate::unpack_and_prepare::PreparedDatadir;
 
 /// A temporary `mariadbd` that runs on an unpacked backup. The process is killed on drop.
 pub(crate) struct ScratchServer<'a> {

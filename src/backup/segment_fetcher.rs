@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use anyhow::{Context, Result, anyhow};
 
 use crate::binlog::BINLOG_MAGIC;
-use crate::io_guards_and_hashing::{DiskReserveWriter, enlarge_pipe_buffer};
+use crate::io_guards::{DiskReserveWriter, enlarge_pipe_buffer};
 use crate::repository::{BackupRepository, CHUNK_BYTES};
 use crate::rules::binlog_chain::BinlogSegment;
 

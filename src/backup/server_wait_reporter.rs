@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use diagnostics::diagnosis::{Diagnosis, HealthClass, MemberCode, diagnose};
 use host::program::progress_meter::print_above_meter;
 
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 
 /// Time without progress after which a wait is explained, and between checks for a new reason.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);

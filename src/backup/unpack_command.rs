@@ -8,12 +8,12 @@ use protocol::terminal_text::wrap_indented;
 
 use crate::args::RestorePointArgs;
 use crate::binlog_replay::replay_binlogs;
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::output::restore_preview::render_further_window_note;
 use crate::output::{print_wrapped, render_target_transactions};
+use crate::prepared_datadir::{PreparedDatadir, prepare_datadir};
 use crate::restore_point::{RestorePoint, recovery_request};
 use crate::rules::abandoned_branch::AbandonedBranch;
-use crate::unpack_and_prepare::{PreparedDatadir, prepare_datadir};
 
 /// Unpacks a backup and replays its binlogs up to the restore point. No server is left running on the data.
 pub(crate) fn unpack_and_replay_to_restore_point(

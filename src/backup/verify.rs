@@ -7,18 +7,18 @@ use protocol::backup_status::member_status::BackupTask;
 use protocol::backup_status::recovery_window::WindowBreak;
 use protocol::exit_codes::ProgramExit;
 
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::manifest::{StoredBackup, VerificationResult};
 use crate::output::print_wrapped;
+use crate::prepared_datadir::prepare_datadir;
 use crate::repository::CorruptBackupError;
 use crate::restore_point::select_backup;
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::recovery_target::RecoveryTarget;
-use crate::rules::task_assignment_and_schedule::select_verifier;
+use crate::rules::task_assignment::select_verifier;
 use crate::run_or_follow_task::run_or_follow_task;
 use crate::scratch_server::ScratchServer;
 use crate::table_checks::check_tables;
-use crate::unpack_and_prepare::prepare_datadir;
 use crate::verify_replay::{record_verification, replay_up_to};
 
 /// Implements the `verify` errand. Succeeds only if this member or the selected verifier has verified a backup.

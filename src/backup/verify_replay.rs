@@ -5,13 +5,13 @@ use galera::transaction_id::{BinlogCommitId, TransactionId};
 use host::clock;
 
 use crate::binlog_replay::{ReplayFailed, replay_binlogs};
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::manifest::{ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult};
 use crate::output::print_wrapped;
+use crate::prepared_datadir::PreparedDatadir;
 use crate::repository::SegmentUnreadable;
 use crate::restore_point::RestorePoint;
 use crate::rules::recovery_target::{RecoveryTarget, TargetUnreachable};
-use crate::unpack_and_prepare::PreparedDatadir;
 
 /// How far a replay got, and the fault in the binlogs that stopped it.
 pub(crate) struct ReplayOutcome {

@@ -17,7 +17,7 @@ use host::{clock, log};
 use protocol::maintenance::ClusterMaintenance;
 use protocol::types::consistency::DataCheckSummary;
 use protocol::types::observation::{Observation, PeerStatus};
-use protocol::types::process_and_crashes::{ProcessId, ServerProcess};
+use protocol::types::server_process::{ProcessId, ServerProcess};
 
 use crate::data_check::{CheckOptions, TableName, run_data_check, tables_with_differences};
 use crate::store::ConsistencyStore;

@@ -4,12 +4,13 @@
 //! - Files: [`grastate`], [`gvwstate`].
 //! - SQL status: [`wsrep`].
 //! - The error log: [`log_markers`], [`server_errors`], [`untrusted_log_text`].
-//! - Output of other programs: [`wsrep_recover_and_gcache`], [`garbd_log`], [`prepare_log`], [`mbstream_repair`].
+//! - Output of other programs: [`wsrep_recover`], [`gcache`], [`garbd_log`], [`prepare_log`], [`mbstream_repair`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 
 #[cfg(any(test, feature = "testing"))]
 pub mod fixtures;
 pub mod garbd_log;
+pub mod gcache;
 pub mod grastate;
 pub mod gvwstate;
 pub mod log_markers;
@@ -25,7 +26,7 @@ pub mod transaction_id;
 pub mod untrusted_log_text;
 pub mod uuid;
 pub mod wsrep;
-pub mod wsrep_recover_and_gcache;
+pub mod wsrep_recover;
 
 /// The reason why `grastate.dat` or `gvwstate.dat` could not be parsed.
 #[derive(Debug, Clone, PartialEq, Eq)]

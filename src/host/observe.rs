@@ -9,11 +9,12 @@ use protocol::rules::position::determine_position_status;
 use protocol::types::capacity::Capacity;
 use protocol::types::cluster_topology::Member;
 use protocol::types::control::{ControlReply, ControlRequest};
+use protocol::types::crash_stats::CrashStats;
 use protocol::types::journal_stats::JournalStats;
 use protocol::types::observation::{
     HostStatus, ListeningPorts, MemberIdentity, Observation, SqlProbe, SupervisorPollResult,
 };
-use protocol::types::process_and_crashes::{CrashStats, ServerProcess};
+use protocol::types::server_process::ServerProcess;
 
 use crate::clock::{self, boot_id, boot_uuid, unix_time_secs};
 use crate::config::MemberConfig;

@@ -10,7 +10,7 @@ use galera::log_markers::LogMarkerKind;
 use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
-use galera::wsrep_recover_and_gcache::RecoveredPosition;
+use galera::wsrep_recover::RecoveredPosition;
 use protocol::fixtures::{STATE_UUID, down_member, member, primary_member, refusing_peer, running, unreachable_peer};
 use protocol::rules::position::{
     DatadirInspection, LastRunEvidence, determine_offline_position, has_unrecorded_bootstrap, joint_view_never_formed,

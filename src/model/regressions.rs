@@ -30,7 +30,7 @@ use protocol::types::epoch::{Epoch, EpochHistory};
 use protocol::types::fence::BootstrapRequest;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
-use protocol::types::process_and_crashes::ProcessId;
+use protocol::types::server_process::ProcessId;
 
 fn single_primary(observations: &[&Observation]) -> PrimaryComponent {
     match find_primary_components(observations.iter().copied()) {

@@ -14,7 +14,7 @@ use protocol::state::{MemberState, MemberStateFields};
 use protocol::supervisor::transitions::PcRecoveryBaseline;
 use protocol::types::fence::Fence;
 use protocol::types::position_status::PositionStatus;
-use protocol::types::process_and_crashes::ProcessId;
+use protocol::types::server_process::ProcessId;
 
 use crate::effect_order_check::EffectKind;
 

@@ -18,6 +18,7 @@ use crate::state::{AppliedBeforeViewCheckpoint, KnownMember, MemberState, Member
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::capacity::Capacity;
 use crate::types::cluster_topology::{ClusterTopology, Member};
+use crate::types::crash_stats::CrashStats;
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::epoch::{Epoch, EpochHistory, RestoreRecord};
 use crate::types::fence::Fence;
@@ -31,7 +32,7 @@ use crate::types::observation::{
     SqlProbe, SupervisorPhase, SupervisorPollResult, SupervisorStatus,
 };
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
-use crate::types::process_and_crashes::{CrashStats, ServerProcess};
+use crate::types::server_process::ServerProcess;
 
 /// The default state UUID of all test fixtures.
 pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba);

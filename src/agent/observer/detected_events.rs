@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use galera::log_markers::LogMarkerKind;
 use protocol::types::observation::{Observation, StartMode};
-use protocol::types::process_and_crashes::{ProcessId, ServerProcess};
+use protocol::types::server_process::{ProcessId, ServerProcess};
 
 /// Maximum delay between a kernel OOM kill and the exit of `mariadbd` for the two to be linked. The kernel counts the
 /// kill immediately, but a large process takes seconds to exit.

@@ -34,8 +34,8 @@ use host::state::backup_status_file;
 use host::state::journal::Journal;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::Member;
+use protocol::types::crash_stats::CrashStats;
 use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe, WriteStall};
-use protocol::types::process_and_crashes::CrashStats;
 
 use self::disk_probe::DiskWriteProbe;
 use self::disk_usage_monitor::DiskUsageMonitor;

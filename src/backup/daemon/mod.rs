@@ -24,11 +24,11 @@ use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
 use crate::binlog_archive;
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::manifest::StoredBackup;
 use crate::rules::binlog_chain::BinlogSegment;
 use crate::rules::retention::is_in_future;
-use crate::rules::task_assignment_and_schedule::should_archive_binlogs;
+use crate::rules::task_assignment::should_archive_binlogs;
 use crate::rules::task_failures;
 use crate::storage::config::StorageConfig;
 

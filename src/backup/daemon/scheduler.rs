@@ -18,15 +18,15 @@ use protocol::exit_codes::ProgramExit;
 use super::BackupDaemon;
 use super::segment_cache::SegmentCache;
 use crate::config::CronSchedule;
-use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
+use crate::io_guards::{KillOnDropChild, command_killed_with_parent};
 use crate::manifest::StoredBackup;
 use crate::output::format_authentication_warning;
+use crate::prepared_datadir;
 use crate::repository::{BackupInventory, ForeignRepository};
 use crate::rules::coverage::BackupCoverage;
-use crate::rules::task_assignment_and_schedule::{DueTask, DueTaskInputs, due_tasks};
+use crate::rules::schedule::{DueTask, DueTaskInputs, due_tasks};
 use crate::sandbox::Sandbox;
 use crate::server_settings::query_server_settings;
-use crate::unpack_and_prepare;
 
 /// Number of consecutive polls in which a task must be due before it starts, because peer status is a few seconds old.
 const CONFIRMATION_POLLS: u32 = 4;
@@ -54,13 +54,13 @@ impl BackupDaemon<'_> {
                 }
             });
             let idle = run.is_none() && self.context.running_task().is_none();
-            if idle && unpack_and_prepare::has_leftover_staging_dir(self.context) {
+            if idle && prepared_datadir::has_leftover_staging_dir(self.context) {
                 let cleared = self.context.run_exclusively(BackupTask::Verify, || {
-                    unpack_and_prepare::remove_scratch_server_and_staging_dir(self.context).map(|()| ProgramExit::Done)
+                    prepared_datadir::remove_scratch_server_and_staging_dir(self.context).map(|()| ProgramExit::Done)
                 });
                 log::info("backup.leftovers_removed", &[("removed", &cleared.is_ok())]);
             }
-            version = version.or_else(|| unpack_and_prepare::installed_server_version(self.context).ok());
+            version = version.or_else(|| prepared_datadir::installed_server_version(self.context).ok());
             self.lock_state().server_version.clone_from(&version);
             let writer = is_local_member_proxy_writer(&self.context.member);
             self.lock_state().is_writer = writer;

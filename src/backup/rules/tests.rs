@@ -27,9 +27,10 @@ use super::binlog_chain::{
 };
 use super::discarded_data::{DiscardedData, data_discarded_by_restore};
 use super::retention::expired_backups;
-use super::task_assignment_and_schedule::{
-    AssignedTaskProgress, DueTask, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks,
-    is_restore_running, select_backup_source, select_verifier, should_archive_binlogs,
+use super::schedule::{DueTask, DueTaskInputs, due_tasks};
+use super::task_assignment::{
+    AssignedTaskProgress, NoBackupSourceReason, assigned_task_progress, is_restore_running, select_backup_source,
+    select_verifier, should_archive_binlogs,
 };
 use crate::binlog::BinlogTransaction;
 use crate::manifest::{

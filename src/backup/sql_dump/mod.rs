@@ -17,8 +17,8 @@ use protocol::exit_codes::ProgramExit;
 use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::args::RestorePointArgs;
-use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::KillOnDropChild;
+use crate::context::BackupContext;
+use crate::io_guards::KillOnDropChild;
 use crate::output::{format_non_innodb_warning, print_wrapped};
 use crate::restore_point::RestorePoint;
 use crate::scratch_server::ScratchServer;

@@ -14,7 +14,7 @@ use host::program::startup_setup::ensure_disk_mounted;
 use host::random::random_uuid;
 
 use super::{ObjectStorage, ObjectUpload};
-use crate::io_guards_and_hashing::{ensure_disk_reserve, run_with_stall_timeout};
+use crate::io_guards::{ensure_disk_reserve, run_with_stall_timeout};
 
 #[derive(Debug, Clone)]
 pub struct DirectoryStorage {

@@ -23,9 +23,10 @@ use crate::ctl::rejoin::RejoinArgs;
 use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::repair::RepairArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
+use crate::ctl::rotation::MemberSubcommand;
 use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, ClusterClientConfig, StatusArgs, StatusVerbosity};
-use crate::ctl::switchover_and_rotation::{MemberSubcommand, SwitchoverArgs};
+use crate::ctl::switchover::SwitchoverArgs;
 use crate::ctl::{JsonArgs, local_status, upgrade_check, vm_checks};
 
 const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";

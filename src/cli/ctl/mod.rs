@@ -3,8 +3,8 @@
 //! - Inspect the cluster: [`status`] (also `diagnose`), [`check_data`], [`upgrade_check`].
 //! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`journal_events`].
 //! - Investigate an incident: [`report`].
-//! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`switchover`,
-//!   `member`), [`rolling`] (`restart`, `repair`).
+//! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover`], [`rotation`]
+//!   (`member`), [`rolling`] (`restart`, `repair`).
 //! - Run another program: [`backup`], [`sql`].
 
 pub mod backup;
@@ -17,9 +17,10 @@ pub mod maintenance;
 pub mod rejoin;
 pub mod report;
 pub mod rolling;
+pub mod rotation;
 pub mod sql;
 pub mod status;
-pub mod switchover_and_rotation;
+pub mod switchover;
 pub mod upgrade_check;
 pub mod vm_checks;
 

@@ -6,10 +6,10 @@ use protocol::backup_status::member_status::{BackupTaskFailure, BinlogArchiveSta
 use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::shell_commands::{REJOIN_COMMAND, errand_command};
+use protocol::types::crash_stats::CrashStats;
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
-use protocol::types::process_and_crashes::CrashStats;
 use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use super::codes::WarningCode;

@@ -6,13 +6,13 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
+use galera::gcache::{GCACHE_FILE_NAME, parse_gcache_state_uuid};
 use galera::grastate::{self, Grastate};
 use galera::gvwstate::{self, SavedView};
 use galera::position::Position;
 use galera::prepare_log::missing_tablespaces;
 use galera::release_series::{ReleaseSeries, SERIES_MARKER_FILE, UPGRADE_INFO_FILES};
 use galera::uuid::Uuid;
-use galera::wsrep_recover_and_gcache::{GCACHE_FILE_NAME, parse_gcache_state_uuid};
 use protocol::state::{DatadirFingerprint, DatadirIdentity};
 use protocol::types::datadir::{ABANDONED_PREFIX, DatadirState, FileState, QUARANTINE_PREFIX};
 

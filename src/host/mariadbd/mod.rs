@@ -19,7 +19,7 @@ use galera::log_markers::{LogMarker, has_received_sst, log_markers_of_last_run, 
 use galera::position::Position;
 use galera::server_errors::error_messages;
 use galera::untrusted_log_text;
-use galera::wsrep_recover_and_gcache::{RecoveredPosition, parse_recovered_position};
+use galera::wsrep_recover::{RecoveredPosition, parse_recovered_position};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use protocol::supervisor::transitions::StartOptions;

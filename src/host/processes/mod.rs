@@ -15,7 +15,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use protocol::supervisor::running::donor_watchdog::OutgoingTransferSample;
-use protocol::types::process_and_crashes::{ProcessId, ServerProcess};
+use protocol::types::server_process::{ProcessId, ServerProcess};
 
 /// Handle to a process, identified by PID and start time so that a reused PID does not match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use galera::timestamp::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
-use protocol::types::process_and_crashes::CrashStats;
+use protocol::types::crash_stats::CrashStats;
 use serde_json::{Value, json};
 
 use crate::files::{read_tail, rename_durably};

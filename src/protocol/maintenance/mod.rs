@@ -11,9 +11,9 @@
 //! | Only on the operator's request | Starting a named member, sending it commands, bootstrapping a named member |
 //! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, promotion, aborting a start |
 //!
-//! [`override_and_cooldown`] holds a supervisor's override and cooldown.
+//! [`gate`] holds a supervisor's override and cooldown.
 
-pub mod override_and_cooldown;
+pub mod gate;
 #[cfg(test)]
 pub mod tests;
 

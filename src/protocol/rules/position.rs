@@ -43,13 +43,13 @@ use galera::log_markers::{LogMarker, LogMarkerKind, last_started_pid};
 use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
-use galera::wsrep_recover_and_gcache::RecoveredPosition;
+use galera::wsrep_recover::RecoveredPosition;
 
 use crate::state::{DatadirFingerprint, MemberState, PendingJoin};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::observation::PositionRegression;
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
-use crate::types::process_and_crashes::ServerProcess;
+use crate::types::server_process::ServerProcess;
 
 /// The result of inspecting the data directory while `mariadbd` is stopped.
 #[derive(Debug)]
@@ -492,7 +492,7 @@ mod tests {
 
     use super::*;
     use crate::state::{MemberStateFields, UnsyncedSst};
-    use crate::types::process_and_crashes::ProcessId;
+    use crate::types::server_process::ProcessId;
 
     mod evidence;
 

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
     use crate::fixtures::*;
     use crate::types::datadir::FileState;
-    use crate::types::process_and_crashes::ProcessId;
+    use crate::types::server_process::ProcessId;
 
     fn label(origin: &PrimaryOrigin) -> String {
         match origin {

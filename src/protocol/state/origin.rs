@@ -17,7 +17,7 @@ use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 use super::{BootstrapIntent, MemberStateFields};
-use crate::types::process_and_crashes::{ProcessId, ServerProcess};
+use crate::types::server_process::{ProcessId, ServerProcess};
 
 /// The last process, view and group connection that the epoch history accounts for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

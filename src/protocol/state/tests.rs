@@ -8,7 +8,7 @@ use crate::fixtures::{
     state_with_epochs,
 };
 use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 #[test]
 fn any_persisted_state_means_member_has_been_in_cluster() {

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::types::cluster_topology::Member;
 use crate::types::epoch::{Epoch, EpochHistory};
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 impl MemberState {
     /// Returns the placeholder for a state file that could not be read.

@@ -17,7 +17,7 @@ use crate::types::control::{ControlReply, ControlRequest};
 use crate::types::datadir::DatadirState;
 use crate::types::observation::PeerStatus;
 use crate::types::position_status::PositionStatus;
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 /// An action that the executor performs for the supervisor.
 ///

@@ -14,7 +14,7 @@ use super::transitions::Effect;
 use super::transitions::fence_owner_requests::RequestError;
 use super::transitions::replace_data::{AbandonOptions, InstallBackupParams};
 use crate::log_event::LogEvent;
-use crate::maintenance::override_and_cooldown::MAX_OVERRIDE_DURATION;
+use crate::maintenance::gate::MAX_OVERRIDE_DURATION;
 use crate::state::MemberState;
 use crate::types::control::ControlReply;
 use crate::types::datadir::{ABANDONED_PREFIX, timestamped_dir_suffix};

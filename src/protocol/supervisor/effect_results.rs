@@ -14,7 +14,7 @@ use crate::log_event::LogEvent;
 use crate::state::MemberState;
 use crate::types::control::ControlReply;
 use crate::types::fence::ActiveFence;
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 impl Supervisor {
     /// Returns the transition functions, bound to this member's current state and fence.

@@ -24,7 +24,7 @@ use crate::types::control::ControlRequest;
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::maintenance::LocalMaintenanceRecords;
 use crate::types::observation::{HostStatus, Observation, PeerStatus, SqlProbe};
-use crate::types::process_and_crashes::{ProcessId, ServerProcess};
+use crate::types::server_process::{ProcessId, ServerProcess};
 
 /// An input to [`Supervisor::handle`](super::Supervisor::handle).
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::Supervisor;
 use super::event::{LocalSnapshot, PollSnapshot};
 use crate::log_event::LogEvent;
-use crate::maintenance::override_and_cooldown::MAX_OVERRIDE_DURATION;
+use crate::maintenance::gate::MAX_OVERRIDE_DURATION;
 use crate::maintenance::{ActiveMaintenanceReason, BlockedByMaintenance, ClusterMaintenance, MaintenanceGatedAction};
 use crate::types::control::ControlReply;
 use crate::types::maintenance::LocalMaintenanceRecords;

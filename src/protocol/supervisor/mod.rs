@@ -70,7 +70,7 @@ use self::running::startup_watchdog::WatchdogTimeouts;
 use self::sst_fsync::SstFsyncTracker;
 use self::stopping::StoppingServer;
 use crate::log_event::LogEvent;
-use crate::maintenance::override_and_cooldown::{MAX_OVERRIDE_DURATION, MaintenanceOverrideAndCooldown};
+use crate::maintenance::gate::{MAX_OVERRIDE_DURATION, MaintenanceGate};
 use crate::state::MemberState;
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
@@ -152,7 +152,7 @@ pub struct Supervisor {
     restart_backoff: RestartBackoff,
     auto_bootstrap_attempts: AutoBootstrapAttempts,
     sst_fsync: SstFsyncTracker,
-    maintenance_gate: MaintenanceOverrideAndCooldown,
+    maintenance_gate: MaintenanceGate,
     /// Time of the event that is being handled.
     now: Instant,
     /// The commands that the current event has caused so far.
@@ -162,7 +162,7 @@ pub struct Supervisor {
 impl Supervisor {
     /// Creates a supervisor. Its first event must be [`SupervisorEvent::Started`].
     pub fn new(settings: SupervisorSettings, initial: InitialSupervisorState, now: Instant) -> Supervisor {
-        let mut maintenance_gate = MaintenanceOverrideAndCooldown::default();
+        let mut maintenance_gate = MaintenanceGate::default();
         if initial.started_by_bosh {
             maintenance_gate.grant_override("BOSH start", now + MAX_OVERRIDE_DURATION);
         }

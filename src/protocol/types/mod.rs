@@ -3,7 +3,7 @@
 //! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`].
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
-//! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process_and_crashes`],
+//! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`server_process`],
 //!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`capacity`], [`journal_stats`] and
 //!   [`arbitrator`].
 
@@ -13,6 +13,7 @@ pub mod capacity;
 pub mod cluster_topology;
 pub mod consistency;
 pub mod control;
+pub mod crash_stats;
 pub mod datadir;
 pub mod disk_usage;
 pub mod epoch;
@@ -22,5 +23,5 @@ pub mod journal_stats;
 pub mod maintenance;
 pub mod observation;
 pub mod position_status;
-pub mod process_and_crashes;
+pub mod server_process;
 pub mod unsupported_tables;

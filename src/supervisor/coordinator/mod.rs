@@ -2,7 +2,7 @@
 //! errand, a restore and automatic recovery. It makes no decisions.
 //!
 //! - `executor` runs the commands, and `fence` sends the fence requests.
-//! - `incident_report_and_hooks` saves the incident report and runs the operator's hooks.
+//! - `incident_report` saves the incident report, and `hooks` runs the operator's hooks.
 //! - [`from_backup`] installs a restored backup before the bootstrap.
 //! - `progress`, `exit_report` and [`output`] produce what the operator sees.
 
@@ -10,7 +10,8 @@ mod executor;
 mod exit_report;
 mod fence;
 pub mod from_backup;
-mod incident_report_and_hooks;
+mod hooks;
+mod incident_report;
 pub mod output;
 mod progress;
 
@@ -28,8 +29,8 @@ use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
 
 pub use self::executor::check_write_replicates;
-use self::incident_report_and_hooks::{IncidentDirAndRecorder, PendingIncidentReport};
-pub use self::incident_report_and_hooks::{IncidentRecorder, IncidentReportRequest};
+use self::incident_report::{IncidentDirAndRecorder, PendingIncidentReport};
+pub use self::incident_report::{IncidentRecorder, IncidentReportRequest};
 use self::progress::ProgressReporter;
 
 /// Executes one bootstrap run against the real members. Holds the agent client, progress output and operator hooks.

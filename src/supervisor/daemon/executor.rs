@@ -21,9 +21,7 @@ use protocol::types::control::ControlReply;
 use serde_json::json;
 
 use super::server_handle::ServerHandle;
-use super::{
-    SupervisorExecutor, departure_and_eviction, error_text, isolate_before_stop, local_state, post_sync, spawn_thread,
-};
+use super::{SupervisorExecutor, departure, error_text, isolate_before_stop, local_state, post_sync, spawn_thread};
 use crate::coordinator::{self, BootstrapExitReport};
 
 impl SupervisorExecutor {
@@ -97,7 +95,7 @@ impl SupervisorExecutor {
             Command::SeedDatabases => self.server()?.spawn_task(post_sync::seed_databases)?,
             Command::UpgradeSystemTables => self.server()?.spawn_task(post_sync::upgrade_system_tables)?,
 
-            Command::DrainClients => self.server()?.spawn_task(departure_and_eviction::wait_for_clients)?,
+            Command::DrainClients => self.server()?.spawn_task(departure::wait_for_clients)?,
             Command::RunFinalProbe { delay, previous_wsrep } => self.server()?.spawn_task(move |server| {
                 std::thread::sleep(delay);
                 isolate_before_stop::run_final_probe(server, previous_wsrep.as_deref())
@@ -122,14 +120,14 @@ impl SupervisorExecutor {
             }
             Command::KillServer => self.server()?.kill(),
 
-            Command::RequestEviction => self.eviction = departure_and_eviction::start_eviction(self.server()?),
+            Command::RequestEviction => self.eviction = departure::start_eviction(self.server()?),
             Command::CleanUpAfterServer => {
                 self.kill_orphaned_transfers();
                 if let Some(view) = self.preserved_gvwstate.take() {
                     self.datadir.write_gvwstate_text(&view).unwrap_or_else(log_save_failure);
                 }
             }
-            Command::AnnounceDeparture => departure_and_eviction::announce_departure(&self.config, &self.local_member),
+            Command::AnnounceDeparture => departure::announce_departure(&self.config, &self.local_member),
         }
         Ok(result)
     }

@@ -20,7 +20,7 @@ use protocol::rules::leave::should_isolate_before_stop;
 use protocol::supervisor::event::{FinalProbeStep, ServerEvent};
 use protocol::supervisor::stopping::ISOLATION_TIMEOUT;
 use protocol::types::observation::SqlProbe;
-use protocol::types::process_and_crashes::ProcessId;
+use protocol::types::server_process::ProcessId;
 
 use super::server_handle::ServerHandle;
 

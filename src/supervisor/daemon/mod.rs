@@ -4,14 +4,14 @@
 //! report back with an event. The decisions are in [`protocol::supervisor`].
 //!
 //! - `executor` executes each command, with `effects` for the disk writes, `local_state` for the reads, and
-//!   `server_handle`, `post_sync`, `departure_and_eviction` and `isolate_before_stop` for the work on `mariadbd`.
+//!   `server_handle`, `post_sync`, `departure` and `isolate_before_stop` for the work on `mariadbd`.
 //! - `request_handoff` passes control socket requests to the event loop.
 //! - `binlog_limit`, `cert_reload` and `gra_log_cleanup` are housekeeping threads, independent of the state machine.
 
 mod binlog_limit;
 mod bosh_start_marker;
 mod cert_reload;
-mod departure_and_eviction;
+mod departure;
 mod effects;
 mod executor;
 mod gra_log_cleanup;

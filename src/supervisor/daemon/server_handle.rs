@@ -16,7 +16,7 @@ use nix::sys::signal::Signal;
 use protocol::supervisor::event::{ServerEvent, ServerExitStatus, SupervisorEvent};
 use protocol::supervisor::transitions::StartOptions;
 use protocol::types::observation::SqlProbe;
-use protocol::types::process_and_crashes::ProcessId;
+use protocol::types::server_process::ProcessId;
 
 use super::{EventSender, error_text, spawn_thread};
 

@@ -4,7 +4,7 @@
 //! The commands are idempotent: a later run finds the first run's record and resends it, and simultaneous runs write
 //! equivalent records.
 
-mod enable_and_disable;
+mod controller;
 pub mod output;
 
 use std::time::Duration;
@@ -20,7 +20,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
 
-use self::enable_and_disable::{EnableMaintenanceRequest, MaintenanceController};
+use self::controller::{EnableMaintenanceRequest, MaintenanceController};
 use super::JsonArgs;
 
 /// Duration of a maintenance if neither `--for` nor `--until` is given.

@@ -24,7 +24,7 @@ use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 
-use super::switchover_and_rotation::{DrainGraceArgs, poll_members};
+use super::switchover::{DrainGraceArgs, poll_members};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -25,7 +25,7 @@ use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use super::restart::stop_member;
 use super::{POLL_INTERVAL, RollingMemberOperation};
 use crate::ctl::rejoin::report_and_check_disk_space;
-use crate::ctl::switchover_and_rotation::{DrainGraceArgs, print_refusal};
+use crate::ctl::switchover::{DrainGraceArgs, print_refusal};
 
 /// Shortest time between two progress lines.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);

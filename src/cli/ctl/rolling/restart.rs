@@ -16,7 +16,7 @@ use protocol::rules::switchover::agreed_writer_index;
 use protocol::types::observation::PeerStatus;
 
 use super::{POLL_INTERVAL, RollingMemberOperation};
-use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};
+use crate::ctl::switchover::{DrainGraceArgs, poll_members, print_refusal};
 
 /// Options of `galera-ctl restart`.
 #[derive(Debug, Clone, Args)]

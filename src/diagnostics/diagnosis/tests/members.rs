@@ -2,12 +2,12 @@
 
 use galera::log_markers::log_markers_of_last_run;
 use protocol::state::StateIntegrity;
+use protocol::types::crash_stats::CrashStats;
 use protocol::types::datadir::FileState;
 use protocol::types::observation::{
     StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall, WriteStall,
 };
 use protocol::types::position_status::{PositionSource, PositionStatus};
-use protocol::types::process_and_crashes::CrashStats;
 
 use super::*;
 use crate::diagnosis::codes::MemberCode::*;

@@ -2,7 +2,7 @@
 
 mod advice_steps;
 mod backups;
-mod confidence_and_warnings;
+mod confidence;
 mod differences;
 mod findings;
 mod golden;
@@ -12,6 +12,7 @@ mod recorded_outage;
 mod risks;
 mod status_screen;
 mod warning_thresholds;
+mod warnings;
 
 use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;

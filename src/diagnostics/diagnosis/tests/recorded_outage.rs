@@ -5,7 +5,7 @@ use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
 use protocol::fixtures::*;
 use protocol::rules::position::determine_position_status;
 use protocol::types::observation::{ListeningPorts, Observation, SupervisorPollResult};
-use protocol::types::process_and_crashes::ServerProcess;
+use protocol::types::server_process::ServerProcess;
 
 use super::diagnosed_code;
 use crate::diagnosis::advice::OperatorStep;

@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use super::await_joiners::{JointBootstrapFailure, StartupProgressTracker};
-use super::await_primary_and_verify::BootstrappedCluster;
+use super::bootstrapped_cluster::BootstrappedCluster;
 use super::stop_members::{MemberStopTracker, is_fenced_and_stopped_after_position_recovery};
 use super::{CoordinatorContext, MemberCommand, find_peer};
 use crate::types::observation::PeerStatus;

@@ -46,8 +46,8 @@
 
 mod abort_joint_bootstrap;
 mod await_joiners;
-mod await_primary_and_verify;
 mod bootstrap;
+mod bootstrapped_cluster;
 mod stop_members;
 #[cfg(test)]
 pub(super) mod tests;
@@ -61,9 +61,9 @@ pub use self::await_joiners::{
     BootstrapRetryReason, JoinFailure, JoinStall, JoinTracker, JointBootstrapFailure, StartupProgressTracker,
     is_synced, is_synced_or_donor,
 };
-pub use self::await_primary_and_verify::BootstrappedCluster;
 use self::bootstrap::BootstrapAction;
 pub use self::bootstrap::BootstrapSequence;
+pub use self::bootstrapped_cluster::BootstrappedCluster;
 use self::stop_members::MemberStopTracker;
 use super::{CommandResult, CoordinatorCommand, CoordinatorContext, CoordinatorIdentity, MemberCommand, PollTargets};
 use crate::rules::bootstrap::{

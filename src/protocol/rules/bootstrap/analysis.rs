@@ -5,11 +5,9 @@ use galera::gvwstate::SavedView;
 use galera::position::{ComparablePositions, Position};
 use galera::uuid::Uuid;
 
-use super::evidence_and_preconditions::{
-    BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, merge_epoch_histories,
-};
+use super::details::{HistoryDivergence, MemberBlockerOrLoss};
+use super::evidence::{BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, merge_epoch_histories};
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::{HistoryDivergence, MemberBlockerOrLoss};
 use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};

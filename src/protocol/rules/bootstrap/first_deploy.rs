@@ -2,9 +2,9 @@
 //!
 //! No fence is needed: only one instance has BOSH's bootstrap flag, and the other empty members can only join.
 
-use super::evidence_and_preconditions::check_none_is_primary;
+use super::details::MemberBlockerOrLoss;
+use super::evidence::check_none_is_primary;
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::MemberBlockerOrLoss;
 use super::{BootstrapMethod, BootstrapProof, ProofRule};
 use crate::types::cluster_topology::Member;
 use crate::types::epoch::EpochHistory;

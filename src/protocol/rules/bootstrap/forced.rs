@@ -10,13 +10,13 @@ use std::fmt;
 use galera::position::Position;
 
 use super::analysis::BootstrapAnalysis;
-use super::choose_member_and_method::{choose_promote_or_bootstrap, require_all_stopped_for_bootstrap};
-use super::evidence_and_preconditions::{
+use super::candidate::{choose_promote_or_bootstrap, require_all_stopped_for_bootstrap};
+use super::details::{ForcedBootstrapRefused, MemberBlockerOrLoss, NoPositionHint, ProofNote};
+use super::evidence::{
     BootstrapEvidence, FenceCheck, commits_outside_epoch_history, fencing_blocker, is_fenced_by,
     is_running_without_wsrep_status, members_with_unresolved_bootstrap_intent, merge_epoch_histories,
 };
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::{ForcedBootstrapRefused, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 use super::{BootstrapMethod, BootstrapProof, ProofRule, find_automatic_proof};
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::epoch::{EpochHistory, ExcludedMember, ExtraCommits};

@@ -4,9 +4,9 @@
 //! component afterwards without a bootstrap.
 
 use super::analysis::BootstrapAnalysis;
-use super::choose_member_and_method::prove_most_advanced_candidate;
+use super::candidate::prove_most_advanced_candidate;
+use super::details::{HistoryDivergence, ProofNote};
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::{HistoryDivergence, ProofNote};
 use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionSource, PositionStatus};

@@ -5,9 +5,9 @@
 //! view or left gracefully, that view was the last. Members outside it cannot have committed since.
 
 use super::analysis::BootstrapAnalysis;
-use super::choose_member_and_method::prove_most_advanced_candidate;
+use super::candidate::prove_most_advanced_candidate;
+use super::details::{MemberBlockerOrLoss, ProofNote};
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::{MemberBlockerOrLoss, ProofNote};
 use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
 

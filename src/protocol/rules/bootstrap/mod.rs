@@ -45,17 +45,18 @@
 //!
 //! # Other modules
 //!
-//! - `evidence_and_preconditions`: the input of the rules, and their common preconditions.
-//! - `analysis`, `choose_member_and_method`: facts derived from the evidence, and the choice among the most advanced
+//! - `evidence`: the input of the rules, and their common preconditions.
+//! - `analysis`, `candidate`: facts derived from the evidence, and the choice among the most advanced
 //!   members.
-//! - `refusal`, `refusal_and_proof_details`: the explanations shown when there is no proof.
+//! - `refusal`, `details`: the explanations shown when there is no proof.
 //! - `force_expiry`: limits a forced bootstrap to a single use.
 //! - [`plan`]: chooses between waiting, PC recovery and a bootstrap.
 
 mod analysis;
-mod choose_member_and_method;
+mod candidate;
+mod details;
 mod every_member_seen;
-mod evidence_and_preconditions;
+mod evidence;
 mod first_deploy;
 mod force_expiry;
 mod forced;
@@ -63,7 +64,6 @@ mod last_to_leave;
 mod last_view_complete;
 pub mod plan;
 mod refusal;
-mod refusal_and_proof_details;
 #[cfg(test)]
 mod tests;
 
@@ -73,7 +73,8 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use self::analysis::BootstrapAnalysis;
-pub use self::evidence_and_preconditions::{
+pub use self::details::{ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss, NoPositionHint, ProofNote};
+pub use self::evidence::{
     BootstrapEvidence, FenceCheck, commits_outside_epoch_history, find_members_missing_from_config, is_in_latest_epoch,
     is_running_without_wsrep_status, members_with_unresolved_bootstrap_intent,
 };
@@ -81,9 +82,6 @@ pub use self::first_deploy::prove_first_deploy;
 pub use self::force_expiry::ForcedBootstrapExpiry;
 pub use self::forced::{ForcedBootstrap, prove_forced, suggest_forced_bootstrap};
 pub use self::refusal::BootstrapRefused;
-pub use self::refusal_and_proof_details::{
-    ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss, NoPositionHint, ProofNote,
-};
 use crate::types::epoch::{
     Epoch, EpochHistory, ExcludedMember, ForkedHistory, format_excluded, isolated_group_name, merge_epoch_histories,
 };

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::evidence_and_preconditions::{BootstrapEvidence, FenceCheck};
+use super::evidence::{BootstrapEvidence, FenceCheck};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, find_automatic_proof};
 use crate::format::format_names;

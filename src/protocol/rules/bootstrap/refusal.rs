@@ -4,7 +4,7 @@ use std::fmt;
 
 use galera::position::Position;
 
-use super::refusal_and_proof_details::{ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss};
+use super::details::{ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss};
 use crate::format::format_names;
 
 /// The reason why no bootstrap proof holds. The strings in the variants are member names.

@@ -5,7 +5,7 @@ mod named_members;
 use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
-use super::evidence_and_preconditions::FenceCheck;
+use super::evidence::FenceCheck;
 use super::first_deploy::prove_first_deploy;
 use super::forced::suggest_forced_bootstrap;
 use super::*;

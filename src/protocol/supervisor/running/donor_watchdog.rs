@@ -11,7 +11,7 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use super::startup_watchdog::WatchdogTimeouts;
 use crate::types::datadir::DatadirState;
 use crate::types::observation::{Observation, TransferStall};
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 /// Returns whether a member is Donor/Desynced and rejects clients, and nothing is left that would end that state.
 ///

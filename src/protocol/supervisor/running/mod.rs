@@ -41,7 +41,7 @@ use crate::log_event::LogEvent;
 use crate::rules::start_decision::{NonPrimaryDecision, decide_without_primary};
 use crate::types::observation::{SqlProbe, StartMode};
 use crate::types::position_status::UnknownPositionDetail;
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 /// Period after a start or a view change during which SQL is probed at the fast interval.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);

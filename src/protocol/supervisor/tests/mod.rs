@@ -24,7 +24,7 @@ use crate::types::datadir::FileState;
 use crate::types::fence::{BootstrapRequest, RequestedStartMode};
 use crate::types::observation::{HostStatus, SqlProbe, SupervisorPhase, SupervisorPollResult};
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
-use crate::types::process_and_crashes::{ProcessId, ServerProcess};
+use crate::types::server_process::{ProcessId, ServerProcess};
 
 pub(super) const PID: i32 = 42;
 pub(super) const TIMEOUTS: WatchdogTimeouts =

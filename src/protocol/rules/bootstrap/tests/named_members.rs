@@ -1,10 +1,8 @@
 //! Tests for the members that a refusal names, and for members that the operator excludes from a forced bootstrap.
 
 use super::*;
-use crate::rules::bootstrap::evidence_and_preconditions::{
-    find_members_missing_from_config, members_with_unresolved_bootstrap_intent,
-};
-use crate::rules::bootstrap::refusal_and_proof_details::MemberBlockerOrLoss;
+use crate::rules::bootstrap::details::MemberBlockerOrLoss;
+use crate::rules::bootstrap::evidence::{find_members_missing_from_config, members_with_unresolved_bootstrap_intent};
 use crate::state::{BootstrapIntent, BootstrapProgress, JointParticipation, MemberNameAndInstanceId};
 
 /// Returns a forced bootstrap of `mysql/0` that accepts the loss of `mysql/2`.

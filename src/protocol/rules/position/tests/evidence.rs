@@ -19,7 +19,7 @@ use crate::state::{BootstrapProgress, MemberState, MemberStateFields, UnsyncedSs
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::observation::PositionRegression;
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
-use crate::types::process_and_crashes::ProcessId;
+use crate::types::server_process::ProcessId;
 
 #[test]
 fn only_supervised_run_proves_join_and_clean_shutdown() {

@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 use galera::position::Position;
 use galera::uuid::Uuid;
 
+use super::details::{HistoryDivergence, MemberBlockerOrLoss};
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::{HistoryDivergence, MemberBlockerOrLoss};
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::epoch::{self, EpochHistory, ExtraCommits, ForkedHistory};

@@ -12,7 +12,7 @@ pub const MAX_OVERRIDE_DURATION: Duration = Duration::from_secs(MAX_FENCE_SECS);
 
 /// Tracks one member's maintenance override and the cooldown after maintenance mode ends.
 #[derive(Debug, Clone, Default)]
-pub struct MaintenanceOverrideAndCooldown {
+pub struct MaintenanceGate {
     /// The owner and expiry time of the override that lets this member start during maintenance mode.
     active_override: Option<(String, Instant)>,
     cooldown_polls_left: u8,
@@ -20,7 +20,7 @@ pub struct MaintenanceOverrideAndCooldown {
     was_on: Option<bool>,
 }
 
-impl MaintenanceOverrideAndCooldown {
+impl MaintenanceGate {
     /// Allows the member to start once before `until`, despite maintenance mode.
     pub fn grant_override(&mut self, owner: &str, until: Instant) {
         self.active_override = Some((owner.to_owned(), until));
@@ -74,7 +74,7 @@ mod tests {
     // Covers: Q21
     #[test]
     fn override_is_valid_for_one_start() {
-        type GateMutation = fn(&mut MaintenanceOverrideAndCooldown);
+        type GateMutation = fn(&mut MaintenanceGate);
         let rows: [(&[bool], GateMutation, u32, bool, &str); 11] = [
             (&[true, true], |_| (), 9, true, "maintenance mode is on"),
             (&[false, false], |_| (), 9, true, "maintenance mode is off"),
@@ -108,12 +108,12 @@ mod tests {
                 false,
                 "not extended by another owner's fence",
             ),
-            (&[], MaintenanceOverrideAndCooldown::clear_override, 9, false, "cleared after the start"),
+            (&[], MaintenanceGate::clear_override, 9, false, "cleared after the start"),
             (&[], |gate| gate.revoke_override("ann"), 9, false, "revoked by its owner"),
             (&[], |gate| gate.revoke_override("bob"), 9, true, "not revoked by another owner"),
         ];
         check_all_rows(rows, |(polls, mutate, at, is_active, case)| {
-            let mut gate = MaintenanceOverrideAndCooldown::default();
+            let mut gate = MaintenanceGate::default();
             gate.grant_override("ann", instant_at_secs(10));
             polls.iter().for_each(|on| gate.on_poll(*on));
             mutate(&mut gate);
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn automatic_actions_wait_three_polls_after_maintenance() {
-        let mut gate = MaintenanceOverrideAndCooldown::default();
+        let mut gate = MaintenanceGate::default();
         let polls = [false, true, true, false, false, false, false, false].map(|on| {
             gate.on_poll(on);
             gate.status(instant_at_secs(0)).cooldown_polls_left

@@ -16,8 +16,8 @@ use host::observe::free_disk_bytes;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::rules::restore::disk_bytes_for_restore;
 
-use crate::context_and_task_lock::BackupContext;
-use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
+use crate::context::BackupContext;
+use crate::io_guards::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
 use crate::manifest::BackupManifest;
 use crate::mariabackup_log::{MariabackupSummary, parse_summary};
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};

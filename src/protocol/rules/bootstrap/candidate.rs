@@ -5,9 +5,9 @@
 use galera::position::Position;
 
 use super::analysis::{BootstrapAnalysis, BootstrapCandidate};
-use super::evidence_and_preconditions::{BootstrapEvidence, FenceCheck};
+use super::details::{MemberBlockerOrLoss, ProofNote};
+use super::evidence::{BootstrapEvidence, FenceCheck};
 use super::refusal::BootstrapRefused;
-use super::refusal_and_proof_details::{MemberBlockerOrLoss, ProofNote};
 use super::{BootstrapMethod, BootstrapProof, ProofRule};
 use crate::rules::primary_component::all_report_overlapping_views;
 use crate::types::observation::Observation;

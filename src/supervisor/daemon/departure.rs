@@ -1,4 +1,5 @@
-//! The tasks around the end of a `mariadbd` run that involve its clients or peers.
+//! The tasks around a server's departure from the cluster: waiting for its clients, notifying its peers, and evicting
+//! it after a crash.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;

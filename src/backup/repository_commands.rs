@@ -12,7 +12,7 @@ use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 use serde_json::json;
 
-use crate::context_and_task_lock::BackupContext;
+use crate::context::BackupContext;
 use crate::manifest::StoredBackup;
 use crate::output::json::{backup_to_json, recovery_window_to_json};
 use crate::output::{

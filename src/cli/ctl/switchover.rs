@@ -1,26 +1,23 @@
-//! `galera-ctl switchover`, `member out` and `member in`: planned moves of clients between members.
+//! `galera-ctl switchover`, and the draining of clients that other planned work shares with it.
 
 use std::fmt::Display;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use clap::{Args, Subcommand};
+use clap::Args;
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain::{
-    drain_finished_message, drain_started_message, fetch_proxy_statuses, wait_for_proxies_and_close_sessions,
-    wait_for_proxies_until, wait_for_proxy_statuses, wait_for_successor, with_members_draining,
+    drain_finished_message, drain_started_message, wait_for_proxies_and_close_sessions, wait_for_proxies_until,
+    wait_for_proxy_statuses, wait_for_successor, with_members_draining,
 };
 use host::config::MemberConfig;
 use host::print_line;
-use host::program::command_line::{examples, find_member, parse_duration};
-use host::state::out_of_rotation;
+use host::program::command_line::{find_member, parse_duration};
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
-
-use super::LocalMemberArgs;
 
 /// The `--wait` option of the subcommands that drain clients.
 #[derive(Debug, Clone, Copy, Args)]
@@ -42,69 +39,6 @@ impl DrainGraceArgs {
         )?;
         print_line!("{}", drain_finished_message(active_sessions));
         Ok(())
-    }
-}
-
-/// Subcommands of `galera-ctl member`.
-#[derive(Debug, Clone, Subcommand)]
-pub enum MemberSubcommand {
-    /// Drain this member's clients and stop sending it new ones
-    ///
-    /// The member continues to replicate and to count toward quorum. It stays out of rotation even after a restart.
-    #[command(after_help = examples(&[("Give running transactions a minute", "galera-ctl member out --wait 1m")]))]
-    Out {
-        #[command(flatten)]
-        member: LocalMemberArgs,
-        #[command(flatten)]
-        grace: DrainGraceArgs,
-    },
-    /// Put this member back into client rotation
-    #[command(after_help = examples(&[("Put this member back into rotation", "galera-ctl member in")]))]
-    In(LocalMemberArgs),
-}
-
-impl MemberSubcommand {
-    pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
-        let (MemberSubcommand::Out { member, .. } | MemberSubcommand::In(member)) = &self;
-        member.ensure_is_local(&config.cluster, &config.instance)?;
-        let (local, client) = (config.self_and_peers()?.0, AgentClient::from_config(config));
-        let set_out = |out| {
-            out_of_rotation::set_out_of_rotation(&config.paths.state_dir, out)?;
-            // Force a fresh observation, because the agent answers health checks from the latest one.
-            client.poll_members(&[local]);
-            anyhow::Ok(())
-        };
-        let MemberSubcommand::Out { grace, .. } = self else {
-            set_out(false)?;
-            print_line!("{} is in rotation. It can get clients while it is healthy.", local.name);
-            return Ok(ProgramExit::Done);
-        };
-        let peers = poll_members(config);
-        if let Err(reason) = switchover::choose_switchover_target(&local.name, &peers) {
-            return Ok(print_refusal(&reason));
-        }
-        let sql_is_open = peers.iter().any(|peer| {
-            peer.member == *local && peer.observation().is_some_and(|observation| observation.wsrep.is_some())
-        });
-        // Drain only behind this release's proxies. Otherwise a disconnected client would just reconnect to this
-        // member.
-        if sql_is_open
-            && !out_of_rotation::is_out_of_rotation(&config.paths.state_dir)
-            && !fetch_proxy_statuses(&client, local)?.is_empty()
-        {
-            with_members_draining(&client, &[local], || {
-                grace.drain_clients(config, local).and_then(|()| set_out(true))
-            })?;
-        } else {
-            set_out(true)?;
-        }
-        print_line!(
-            "{} is out of rotation, even after a restart. It still replicates and votes.\n\
-             It gets clients only if no other member is available. To undo this:\n  \
-             galera-ctl member in",
-            local.name
-        );
-        Ok(ProgramExit::Done)
     }
 }
 

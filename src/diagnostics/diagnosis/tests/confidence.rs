@@ -1,0 +1,91 @@
+//! Tests of a diagnosis's confidence, and of when it needs a second poll.
+
+use super::*;
+
+// Covers: S15, S23
+#[test]
+fn confidence_depends_on_reachable_members() {
+    use crate::diagnosis::codes::DiagnosisConfidence::Certain;
+    use crate::diagnosis::codes::DiagnosisConfidence::Unconfirmed;
+    let busy = primary_of_three(1).with_wsrep(|w| (w.flow_control_active, w.flow_control_requested) = (true, true));
+    let rows = [
+        (two_primaries_and(unreachable_peer(2)), Certain, "two members agree"),
+        (
+            vec![reachable(primary_of_three(0)), unreachable_peer(1), unreachable_peer(2)],
+            Unconfirmed,
+            "only one member is reachable",
+        ),
+        (
+            all_reachable([primary_of_three(0), busy, primary_of_three(2)]),
+            Unconfirmed,
+            "flow control seen in a single poll",
+        ),
+        (
+            vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
+            DiagnosisConfidence::Unknown,
+            "an unreachable member may be primary",
+        ),
+        (
+            vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
+            DiagnosisConfidence::Unknown,
+            "no member is reachable",
+        ),
+        (
+            all_reachable([down_member(0, 9), down_member(1, 9), down_member(2, 9)]),
+            Certain,
+            "all members are reachable",
+        ),
+    ];
+    check_all_rows(rows, |(peers, expected, description)| {
+        assert_eq!(diagnose(&cluster_of_size(3), &peers).confidence, expected, "{description}");
+    });
+}
+
+// Covers: D9
+#[test]
+fn healthy_with_mismatched_views_needs_second_poll() {
+    let healthy =
+        diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]));
+    assert_eq!((healthy.confidence, healthy.needs_second_poll), (DiagnosisConfidence::Certain, false));
+    let later = |change: fn(&mut WsrepStatus)| {
+        all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2).with_wsrep(change)])
+    };
+    for peers in [
+        later(|w| w.cluster_conf_id = Some(9)),
+        later(|w| w.incoming_addresses = "10.0.0.0:3306,10.0.0.1:3306,10.0.0.9:3306".into()),
+    ] {
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert_eq!(diagnosis.code, Healthy, "{diagnosis}");
+        assert_eq!(
+            (diagnosis.confidence, diagnosis.needs_second_poll),
+            (DiagnosisConfidence::Unconfirmed, true),
+            "{diagnosis}"
+        );
+    }
+    let mut swapped = primary_of_three(2);
+    swapped.wsrep.as_mut().unwrap().incoming_addresses = "10.0.0.2:3306,10.0.0.0:3306,10.0.0.1:3306".into();
+    assert!(
+        !diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), swapped]))
+            .needs_second_poll,
+        "the order of the addresses is irrelevant"
+    );
+    // Observed on a real cluster: a member that receives an SST during a view change lists the previous view's
+    // addresses.
+    for peers in [
+        all_reachable([
+            primary_of_three(0),
+            primary_of_three(1),
+            primary_of_three(2).with_wsrep(|w| w.incoming_addresses = "10.0.0.0:3306,10.0.0.1:3306".into()),
+        ]),
+        all_reachable([
+            primary_of_three(0).with_wsrep(|w| w.incoming_addresses = "10.0.0.1:3306".into()),
+            primary_of_three(1),
+            primary_of_three(2),
+        ]),
+    ] {
+        assert!(
+            !diagnose(&cluster_of_size(3), &peers).needs_second_poll,
+            "an address list of a different size is outdated and ignored"
+        );
+    }
+}

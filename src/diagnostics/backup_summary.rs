@@ -8,7 +8,7 @@ use protocol::format::{capitalize_sentence, format_names};
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 
-use crate::diagnosis::ClusterCode::{
+use crate::diagnosis::codes::ClusterCode::{
     self, DivergentHistories, MinorityOnly, NoPrimaryReachable, NoRecoverablePosition,
 };
 

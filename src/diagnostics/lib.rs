@@ -3,6 +3,7 @@
 //! - [`diagnosis`]: classifies the cluster and each member, with evidence, warnings and advice.
 //! - [`status_page`]: renders a diagnosis for a terminal, a browser or as JSON.
 //! - [`journal_event`]: describes the events in the members' journals.
+//! - [`writer`]: identifies the member that takes the clients.
 //! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
 //! - [`unfinished_operations`]: lists the operations that maintenance mode interrupts.
 //! - [`backup_summary`]: summarizes the available backups for status output.
@@ -16,3 +17,4 @@ pub mod journal_event;
 pub mod maintenance_exit;
 pub mod status_page;
 pub mod unfinished_operations;
+pub mod writer;

@@ -11,7 +11,7 @@ use axum::extract::State;
 use axum::routing::get;
 use consistency::store::ConsistencyRecord;
 use diagnostics::consistency_summary::data_check_result;
-use diagnostics::status_page::overview::is_writer;
+use diagnostics::writer::is_writer;
 use galera::timestamp::Timestamp;
 use host::agent_api::routes;
 use protocol::backup_status::cluster_status::ClusterBackupStatus;

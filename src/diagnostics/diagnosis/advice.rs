@@ -19,13 +19,13 @@ use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::{Observation, WriteStall};
 
-use super::MemberDiagnosis;
-use super::applier_deadlock::DeadlockStep;
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
-use super::data_difference_rules::{RepairDirection, account_repair};
-use super::full_disk_advice::{DiskSpaceRemedy, remedies_for};
+use super::deadlock_step::DeadlockStep;
+use super::disk_space_remedy::{DiskSpaceRemedy, remedies_for};
+use super::member_diagnosis::MemberDiagnosis;
 use super::member_finding::MemberFinding;
+use super::repair_direction::{RepairDirection, account_repair};
 
 /// Recommended response to a diagnosis: automatic action, manual steps, last resort and the action to avoid.
 #[derive(Debug, Clone, PartialEq, Eq)]

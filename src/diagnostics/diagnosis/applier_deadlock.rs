@@ -4,49 +4,16 @@
 //! write-sets therefore first gets enough weight to keep quorum alone. That member has received every commit, because
 //! it never leaves the primary component.
 
-use std::fmt;
-
 use galera::log_markers::LogMarkerKind;
-use protocol::shell_commands::{SQL_CLIENT_COMMAND, ShellCommand};
 use protocol::types::observation::Observation;
 
 use super::advice::{self, OperatorAdvice, OperatorStep};
 use super::cluster_finding::ClusterFinding;
-use super::cluster_rules::ClusterRuleMatch;
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::ClusterCode;
+use super::deadlock_step::DeadlockStep;
 use super::evidence::ClusterEvidence;
-
-/// One step that ends an applier deadlock. Each variant holds the member on which the step runs.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DeadlockStep {
-    RaiseWeight(String),
-    KillServer(String),
-    ResetWeight(String),
-}
-
-impl DeadlockStep {
-    pub(super) fn shell_command(&self) -> ShellCommand {
-        let set_weight =
-            |weight: u8| format!("{SQL_CLIENT_COMMAND} -e \"SET GLOBAL wsrep_provider_options='pc.weight={weight}'\"");
-        let (member, command_line) = match self {
-            DeadlockStep::RaiseWeight(member) => (member, set_weight(100)),
-            DeadlockStep::KillServer(member) => (member, "pkill -KILL -x mariadbd".into()),
-            DeadlockStep::ResetWeight(member) => (member, set_weight(1)),
-        };
-        ShellCommand { member: Some(member.clone()), command_line }
-    }
-}
-
-impl fmt::Display for DeadlockStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DeadlockStep::RaiseWeight(member) => write!(f, "on {member}, which is not deadlocked, secure quorum"),
-            DeadlockStep::KillServer(member) => write!(f, "on {member}, kill mariadbd. It then rejoins by SST"),
-            DeadlockStep::ResetWeight(member) => write!(f, "on {member}, reset the weight once all members are Synced"),
-        }
-    }
-}
+use super::rule_match::ClusterRuleMatch;
 
 fn conflict_line(observation: &Observation) -> Option<&str> {
     let marker = observation.log_findings.iter().find(|marker| marker.kind == LogMarkerKind::ApplierLockConflict)?;

@@ -65,7 +65,8 @@ fn check_verified_backup(snapshot: &ClusterSnapshot, status: &ClusterBackupStatu
     }
     // The last healthy member is the usual backup source.
     let names = status.members.iter().map(|(name, _)| *name);
-    let errand_member = names.max_by_key(|name| super::is_member_healthy(&snapshot.member_diagnoses, name))?;
+    let errand_member =
+        names.max_by_key(|name| super::member_diagnosis::is_member_healthy(&snapshot.member_diagnoses, name))?;
     Some(ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs(), errand_member.to_owned()))
 }
 

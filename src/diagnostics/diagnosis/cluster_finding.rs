@@ -6,7 +6,7 @@ use protocol::format::format_names;
 use protocol::rules::bootstrap::HistoryDivergence;
 
 use super::codes::ClusterCode;
-use super::data_difference_rules::MemberDifferences;
+use super::member_differences::MemberDifferences;
 
 /// Diagnosed state of the cluster, with the details needed for its message.
 ///

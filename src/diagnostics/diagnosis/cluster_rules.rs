@@ -9,33 +9,16 @@ use protocol::types::observation::{Observation, PollResult, PortProbe, Superviso
 use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
 use super::cluster_finding::{ClusterFinding, NoAgentReachableCause, WriteStallCause};
 use super::cluster_snapshot::{
-    self, ClusterSnapshot, ServerState, accepts_clients, datadir_full_or_write_fault, server_state, server_uptime_secs,
+    ClusterSnapshot, ServerState, accepts_clients, datadir_full_or_write_fault, server_state, server_uptime_secs,
 };
 use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use super::evidence::{ClusterEvidence, MemberConfigMismatch};
 use super::full_disk_advice::full_disk_advice;
+use super::member_diagnosis::MemberDiagnosis;
 use super::member_finding::MemberFinding;
-use super::{MemberDiagnosis, data_difference_rules, no_primary_rules};
-
-/// Result of a cluster diagnosis rule that matched.
-pub(super) struct ClusterRuleMatch {
-    pub(super) finding: ClusterFinding,
-    /// Advice specific to this situation; `None` selects the standard advice for the code.
-    pub(super) advice: Option<OperatorAdvice>,
-    pub(super) evidence: Vec<ClusterEvidence>,
-    /// Confidence of this diagnosis; `None` selects the default, which depends on how many members are reachable.
-    pub(super) confidence: Option<DiagnosisConfidence>,
-}
-
-impl ClusterRuleMatch {
-    pub(super) fn new(finding: ClusterFinding, evidence: Vec<ClusterEvidence>) -> ClusterRuleMatch {
-        ClusterRuleMatch { finding, advice: None, evidence, confidence: None }
-    }
-
-    pub(super) fn with_advice(self, advice: OperatorAdvice) -> ClusterRuleMatch {
-        ClusterRuleMatch { advice: Some(advice), ..self }
-    }
-}
+use super::repair_direction::account_repair;
+use super::rule_match::ClusterRuleMatch;
+use super::{data_difference_rules, no_primary_rules};
 
 type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
@@ -340,7 +323,7 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -
     let prohibition = match code {
         ClusterCode::Degraded if has_code(MemberCode::WritesStalled) => ProhibitedAction::KillDdlSession,
         ClusterCode::Degraded if has_code(MemberCode::SstReceiving) => ProhibitedAction::InterruptSst,
-        _ if data_difference_rules::account_repair(snapshot).is_some() => ProhibitedAction::ReplaceAccountSource,
+        _ if account_repair(snapshot).is_some() => ProhibitedAction::ReplaceAccountSource,
         _ => ProhibitedAction::DefaultForCode(code),
     };
     let defaults = OperatorAdvice { prohibition, ..advice::default_advice(code) };
@@ -397,13 +380,4 @@ fn check_degraded(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
         ClusterRuleMatch::new(finding, evidence.collect())
             .with_advice(advice_for_unhealthy_members(snapshot, ClusterCode::Degraded)),
     )
-}
-
-/// Returns true if every member is reachable and its server state satisfies `predicate`.
-pub(super) fn all_reachable_with_server_state(
-    snapshot: &ClusterSnapshot,
-    predicate: impl Fn(ServerState) -> bool,
-) -> bool {
-    snapshot.is_every_member_reachable()
-        && snapshot.observations.iter().all(|o| predicate(cluster_snapshot::server_state(o)))
 }

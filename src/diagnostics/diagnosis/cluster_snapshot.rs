@@ -8,9 +8,10 @@ use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::observation::{Observation, PeerPortProbes, PeerStatus, PortProbe, SqlProbe, SupervisorPhase};
 
-use super::MemberDiagnosis;
+use super::cluster_snapshot;
 use super::codes::{DiagnosisConfidence, MemberCode};
 use super::evidence::{BrokenPeerLink, ClusterEvidence};
+use super::member_diagnosis::MemberDiagnosis;
 use super::member_finding::DiskFault;
 
 /// Uptime after which a `mariadbd` counts as stuck if it has not opened SQL, is not receiving state and is not in a
@@ -312,4 +313,13 @@ pub(super) fn gcomm_uuid(observation: &Observation) -> Option<Uuid> {
 /// Returns the member's most recent error log line of the given kind, if any.
 pub(super) fn latest_error_log_line(observation: &Observation, kind: LogMarkerKind) -> Option<&str> {
     observation.log_findings.iter().find(|e| e.kind == kind).map(|e| e.last_line.as_str())
+}
+
+/// Returns true if every member is reachable and its server state satisfies `predicate`.
+pub(super) fn all_reachable_with_server_state(
+    snapshot: &ClusterSnapshot,
+    predicate: impl Fn(ServerState) -> bool,
+) -> bool {
+    snapshot.is_every_member_reachable()
+        && snapshot.observations.iter().all(|o| predicate(cluster_snapshot::server_state(o)))
 }

@@ -2,9 +2,9 @@
 
 use protocol::types::observation::Observation;
 
-use super::MemberDiagnosis;
 use super::cluster_snapshot::{ClusterSnapshot, ServerState, server_state};
 use super::codes::{ClusterCode, MemberCode};
+use super::member_diagnosis::MemberDiagnosis;
 
 /// Returns a lower bound on how long the member has been in its current state. A supervisor restart resets the timers.
 pub(super) fn member_condition_age_secs(observation: &Observation) -> Option<u64> {

@@ -4,10 +4,11 @@ use protocol::shell_commands::ShellCommand;
 use serde::{Serialize, Serializer};
 
 use super::advice::{OperatorAdvice, OperatorStep};
+use super::cluster_diagnosis::Diagnosis;
 use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode, WarningCode};
 use super::health_class::HealthClass;
+use super::member_diagnosis::MemberDiagnosis;
 use super::warning::ClusterWarning;
-use super::{Diagnosis, MemberDiagnosis};
 
 impl Serialize for Diagnosis {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

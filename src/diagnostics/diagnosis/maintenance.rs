@@ -5,14 +5,16 @@ use protocol::maintenance::{
     check_maintenance_allows_start, copy_peers_with_maintenance_off,
 };
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
-use protocol::types::observation::Observation;
+use protocol::types::observation::{Observation, PeerStatus};
 
 use super::advice::{AutomaticAction, AutomationBlocker, OperatorAdvice, OperatorStep};
+use super::cluster_diagnosis::Diagnosis;
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
+use super::member_diagnosis::is_member_healthy;
 use super::warning::ClusterWarning;
-use super::{diagnose, is_member_healthy};
 use crate::unfinished_operations::unfinished_operations;
 
 fn cluster_maintenance(snapshot: &ClusterSnapshot) -> ClusterMaintenance {
@@ -25,6 +27,7 @@ pub(super) fn adjust_advice_for_maintenance(
     snapshot: &ClusterSnapshot,
     code: ClusterCode,
     advice: OperatorAdvice,
+    diagnose: fn(&ClusterTopology, &[PeerStatus]) -> Diagnosis,
 ) -> OperatorAdvice {
     let maintenance = cluster_maintenance(snapshot);
     let is_blocked = check_maintenance_allows_action(

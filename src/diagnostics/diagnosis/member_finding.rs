@@ -4,14 +4,12 @@ use std::fmt;
 
 use protocol::format::format_names;
 use protocol::rules::join::{JoinRefused, join_refusal_message};
-use protocol::supervisor::activity_text::ServerActivity;
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::fence::Fence;
-use protocol::types::observation::{SstProgress, StartMode, TransferStall, WriteStall};
+use protocol::types::observation::{SstProgress, TransferStall, WriteStall};
 use protocol::types::position_status::PositionStatus;
 
 use super::codes::MemberCode;
-use super::evidence::MemberEvidence;
 
 /// Diagnosed state of one member, with the details needed for its message.
 ///
@@ -280,43 +278,6 @@ impl MemberFinding {
             MemberFinding::MemberDown(SupervisorPresence::Unsupervised(_))
                 | MemberFinding::Inconsistent { unsupervised: true, .. }
         )
-    }
-    /// Returns true if the finding's message already contains this evidence, so that it need not be listed again.
-    pub(super) fn message_includes_evidence(&self, evidence: &MemberEvidence) -> bool {
-        match (self, evidence) {
-            (
-                MemberFinding::MemberDown(SupervisorPresence::Supervised(detail)),
-                MemberEvidence::SupervisorDetail(same),
-            ) => detail == same,
-            (MemberFinding::Inconsistent { .. }, MemberEvidence::SupervisorDetail(detail)) => {
-                *detail == ServerActivity::Inconsistent.to_string()
-            }
-            (MemberFinding::StartingSqlNotOpen { .. }, MemberEvidence::SupervisorDetail(detail)) => {
-                *detail == ServerActivity::Starting(StartMode::Join).to_string()
-            }
-            (MemberFinding::IdentityMismatch(reason), MemberEvidence::Unreachable(same)) => reason == same,
-            (
-                MemberFinding::TlsFailure(line) | MemberFinding::AheadOfCluster(line),
-                MemberEvidence::ErrorLogLine(same, _),
-            ) => line == same,
-            (MemberFinding::MemberCrashLoop { last_exit: Some(end), .. }, MemberEvidence::LastExit(same)) => {
-                end == same
-            }
-            (MemberFinding::MemberLost(by), MemberEvidence::UnreachableFrom(same)) => by == same,
-            (
-                MemberFinding::AgentUnreachableJobsStopped,
-                MemberEvidence::Unreachable(_) | MemberEvidence::GaleraPortProbe(_),
-            ) => true,
-            (
-                MemberFinding::AgentUnreachableServerUp { in_primary_component: true },
-                MemberEvidence::InPrimaryComponent,
-            ) => true,
-            (
-                MemberFinding::AgentUnreachableServerUp { in_primary_component: false },
-                MemberEvidence::GaleraPortProbe(_),
-            ) => true,
-            _ => false,
-        }
     }
 }
 

@@ -16,9 +16,10 @@ use super::cluster_snapshot::{
     non_primary_component_size, server_state, slow_disk_write_ms, tmp_or_log_dir_fault,
 };
 use super::codes::MemberCode;
-use super::evidence::MemberEvidence;
+use super::condition_age;
+use super::member_diagnosis::MemberDiagnosis;
+use super::member_evidence::MemberEvidence;
 use super::member_finding::{EvictedMemberNextStep, MemberFinding, SupervisorPresence};
-use super::{MemberDiagnosis, condition_age};
 
 /// Count in `wsrep_evs_delayed` at which a member is considered flapping rather than briefly delayed.
 const FLAPPING_DELAY_COUNT: u32 = 5;

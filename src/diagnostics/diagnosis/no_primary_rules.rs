@@ -18,11 +18,13 @@ use super::advice::{
     self, AutomaticAction, AutomationBlocker, AwaitedRecoveryEvent, OperatorAdvice, OperatorStep, ProhibitedAction,
 };
 use super::cluster_finding::{ClusterFinding, ClusterShutdownKind};
-use super::cluster_rules::{ClusterRuleMatch, all_reachable_with_server_state};
-use super::cluster_snapshot::{ClusterSnapshot, ServerState, non_primary_component_size, server_state};
+use super::cluster_snapshot::{
+    ClusterSnapshot, ServerState, all_reachable_with_server_state, non_primary_component_size, server_state,
+};
 use super::codes::ClusterCode;
 use super::evidence::ClusterEvidence;
 use super::member_rules::{has_stale_saved_view, is_position_recovery_pending};
+use super::rule_match::ClusterRuleMatch;
 
 fn other_peers<'a>(snapshot: &'a ClusterSnapshot, own_name: &'a str) -> Vec<PeerStatus> {
     snapshot.peers.iter().filter(|v| v.member.name != own_name).cloned().collect()

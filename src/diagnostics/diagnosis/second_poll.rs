@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use protocol::types::observation::{PeerStatus, PollResult};
 
-use super::Diagnosis;
+use super::cluster_diagnosis::Diagnosis;
 use super::codes::{ClusterCode, DiagnosisConfidence};
-use super::evidence::{ClusterEvidence, MemberEvidence};
+use super::evidence::ClusterEvidence;
+use super::member_evidence::MemberEvidence;
 
 /// Replication counts as stalled if flow control paused it for at least this percentage of the time between two polls.
 const STALLED_PAUSE_PERCENT: u64 = 80;

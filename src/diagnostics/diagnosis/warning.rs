@@ -13,8 +13,8 @@ use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use super::codes::WarningCode;
-use super::data_difference_rules::MemberDifferences;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};
+use super::member_differences::MemberDifferences;
 use crate::backup_summary::format_age;
 
 /// A risk or secondary problem reported in addition to the cluster diagnosis.

@@ -9,10 +9,10 @@ use galera::wsrep::WsrepLocalState;
 use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
-use protocol::rules::switchover::{ProxyStatus, SwitchoverRefused, agreed_writer_index};
+use protocol::rules::switchover::{SwitchoverRefused, agreed_writer_index};
 use protocol::shell_commands::BOOTSTRAP_COMMAND;
 use protocol::types::arbitrator::ArbitratorPollResult;
-use protocol::types::cluster_topology::{Member, join_names};
+use protocol::types::cluster_topology::join_names;
 use protocol::types::observation::{Observation, PeerStatus};
 use serde::Serialize;
 
@@ -25,6 +25,7 @@ use crate::diagnosis::{
     ClusterCode, ClusterFinding, Diagnosis, DiagnosisConfidence, HealthClass, MemberCode, MemberDiagnosis,
     MemberFinding, SupervisorPresence, WarningCode,
 };
+use crate::writer::{can_serve, current_writer, proxy_statuses};
 
 /// Summary of the cluster for `galera-ctl status` and the dashboard. Fields are in the order an operator reads them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -251,29 +252,8 @@ pub struct WarningRow {
     pub message: String,
 }
 
-fn observations(peers: &[PeerStatus]) -> impl Iterator<Item = &Observation> {
+pub(crate) fn observations(peers: &[PeerStatus]) -> impl Iterator<Item = &Observation> {
     peers.iter().filter_map(PeerStatus::observation)
-}
-
-fn proxy_statuses(peers: &[PeerStatus]) -> Vec<ProxyStatus> {
-    observations(peers).flat_map(|o| o.proxies.iter().cloned()).collect()
-}
-
-fn can_serve(observation: &Observation) -> bool {
-    observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
-}
-
-/// Returns true if all proxies use the member with this index as their writer. A failed member is not the writer,
-/// although the proxies name it until the next client connects.
-pub fn is_writer(index: u32, observation: &Observation, proxies: &[ProxyStatus]) -> bool {
-    agreed_writer_index(proxies) == Ok(Some(index)) && can_serve(observation)
-}
-
-pub(crate) fn current_writer(peers: &[PeerStatus]) -> Option<&Member> {
-    let proxies = proxy_statuses(peers);
-    let writer =
-        peers.iter().find(|peer| peer.observation().is_some_and(|o| is_writer(peer.member.index, o, &proxies)));
-    writer.map(|peer| &peer.member)
 }
 
 fn explain_missing_writer(peers: &[PeerStatus]) -> Option<String> {

@@ -9,7 +9,7 @@ use protocol::types::observation::WriteStall;
 use super::findings::{diagnose_peers, member_names, two_down_and};
 use super::*;
 use crate::diagnosis::advice::{AutomaticAction, AutomationBlocker, ProhibitedAction};
-use crate::diagnosis::full_disk_advice::DiskSpaceRemedy;
+use crate::diagnosis::disk_space_remedy::DiskSpaceRemedy;
 
 #[test]
 fn each_step_appears_once_and_names_the_affected_members() {

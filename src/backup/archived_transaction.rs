@@ -1,6 +1,5 @@
 //! Transactions in the binlog archive, as an operator sees them: with an ID and a description of their changes.
 
-use std::fmt::{self, Display};
 use std::io::Read;
 
 use anyhow::{Result, ensure};
@@ -13,7 +12,8 @@ use crate::row_changes::{RowChangeCounter, TableChange};
 use crate::rules::binlog_chain::BinlogSegment;
 
 /// A transaction or DDL statement read from an archived binlog segment. Never holds column values.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("transaction {id} at {time} UTC (GTID {gtid})")]
 pub struct ArchivedTransaction {
     pub id: TransactionId,
     pub gtid: Gtid,
@@ -85,12 +85,6 @@ fn contains_word(text: &str, word: &str) -> bool {
 }
 
 /// Formats the transaction for a sentence: `transaction 12.1 at 2026-11-21 14:00:03 UTC (GTID 0-1-9)`.
-impl Display for ArchivedTransaction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "transaction {} at {} UTC (GTID {})", self.id, self.time, self.gtid)
-    }
-}
-
 /// Calls `on_transaction` for each transaction in `binlog`, which is the decrypted and decompressed content of
 /// `segment`. Fails if the content does not end with the commit in the segment's name.
 pub(crate) fn read_transactions(

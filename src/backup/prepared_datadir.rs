@@ -159,14 +159,9 @@ pub(crate) fn installed_server_version(context: &BackupContext) -> Result<String
 }
 
 /// Error context for a failed write to the input of `mbstream`.
-#[derive(Debug)]
+#[derive(Debug, displaydoc::Display)]
+#[displaydoc("mbstream exited before the end of the backup")]
 struct MbstreamExited;
-
-impl std::fmt::Display for MbstreamExited {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("mbstream exited before the end of the backup")
-    }
-}
 
 fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, data: &PreparedDatadir) -> Result<()> {
     let stall_timeout = context.config.stall_timeout;

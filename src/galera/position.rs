@@ -16,24 +16,20 @@ use crate::uuid::Uuid;
 pub type Seqno = u64;
 
 /// A Galera position, `uuid:seqno`, which identifies a member's last commit. The state UUID is never nil.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, displaydoc::Display)]
 #[serde(try_from = "String", into = "String")]
+#[displaydoc("{state_uuid}:{seqno}")]
 pub struct Position {
     state_uuid: Uuid,
     seqno: Seqno,
 }
 
 /// Error from comparing two positions with different state UUIDs, neither of which is ahead of the other.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("{left} and {right} are different state UUIDs")]
 pub struct DifferentStateUuids {
     pub left: Uuid,
     pub right: Uuid,
-}
-
-impl fmt::Display for DifferentStateUuids {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} and {} are different state UUIDs", self.left, self.right)
-    }
 }
 
 impl Position {
@@ -66,16 +62,9 @@ impl Position {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("expected uuid:seqno with a non-nil UUID and a non-negative seqno, found {0:?}")]
 pub struct ParsePositionError(String);
-
-impl fmt::Display for ParsePositionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected uuid:seqno with a non-nil UUID and a non-negative seqno, found {:?}", self.0)
-    }
-}
-
-impl std::error::Error for ParsePositionError {}
 
 impl FromStr for Position {
     type Err = ParsePositionError;
@@ -101,12 +90,6 @@ impl TryFrom<String> for Position {
 impl From<Position> for String {
     fn from(position: Position) -> String {
         position.to_string()
-    }
-}
-
-impl fmt::Display for Position {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.state_uuid, self.seqno)
     }
 }
 

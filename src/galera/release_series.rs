@@ -1,7 +1,5 @@
 //! MariaDB release series, such as 10.11. A data directory can be downgraded within a series, but not across series.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 /// Files in which `mariadb-upgrade` records the version of a data directory: the name since 11.0, then the older one.
@@ -12,8 +10,9 @@ pub const UPGRADE_INFO_FILES: [&str; 2] = ["mariadb_upgrade_info", "mysql_upgrad
 pub const SERIES_MARKER_FILE: &str = "opened-by-series.log";
 
 /// The major and minor number of a MariaDB version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, displaydoc::Display)]
 #[serde(try_from = "String", into = "String")]
+#[displaydoc("{0}.{1}")]
 pub struct ReleaseSeries(u16, u16);
 
 impl ReleaseSeries {
@@ -44,12 +43,6 @@ impl TryFrom<String> for ReleaseSeries {
 impl From<ReleaseSeries> for String {
     fn from(series: ReleaseSeries) -> String {
         series.to_string()
-    }
-}
-
-impl fmt::Display for ReleaseSeries {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.0, self.1)
     }
 }
 

@@ -8,18 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::timestamp::Timestamp;
 
 /// A MariaDB global transaction ID, written as `domain-server-sequence`, for example `0-1-42`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, displaydoc::Display)]
+#[displaydoc("{domain_id}-{server_id}-{sequence}")]
 pub struct Gtid {
     pub domain_id: u32,
     pub server_id: u32,
     /// Sequence number within the GTID domain. This is not the Galera seqno.
     pub sequence: u64,
-}
-
-impl fmt::Display for Gtid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{}", self.domain_id, self.server_id, self.sequence)
-    }
 }
 
 impl FromStr for Gtid {

@@ -42,16 +42,9 @@ impl Uuid {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("expected a UUID such as 746e46f3-8f76-11e7-9c1c-a220eabab4ba, found {0:?}")]
 pub struct ParseUuidError(String);
-
-impl fmt::Display for ParseUuidError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected a UUID such as 746e46f3-8f76-11e7-9c1c-a220eabab4ba, found {:?}", self.0)
-    }
-}
-
-impl std::error::Error for ParseUuidError {}
 
 impl FromStr for Uuid {
     type Err = ParseUuidError;

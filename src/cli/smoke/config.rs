@@ -32,20 +32,15 @@ pub struct SmokeConfig {
 }
 
 /// The SQL address of a proxy or a member.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, displaydoc::Display)]
 #[serde(deny_unknown_fields)]
+#[displaydoc("{name} ({address}:{port})")]
 pub struct SqlEndpoint {
     /// BOSH instance name.
     pub name: String,
     /// IP address or DNS name.
     pub address: String,
     pub port: u16,
-}
-
-impl std::fmt::Display for SqlEndpoint {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} ({}:{})", self.name, self.address, self.port)
-    }
 }
 
 /// TLS settings for the smoke test's SQL connections. The certificate chain is verified but the host name is not,

@@ -105,30 +105,19 @@ pub enum ClusterFinding {
 }
 
 /// Most likely explanation when no member's agent is reachable.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
 pub enum NoAgentReachableCause {
     /// Every agent responded, but with an invalid response or as the wrong instance.
+    #[displaydoc("all agents return invalid responses: check password, certificates and addresses")]
     WrongCredentials,
     /// Every VM refused the connection, so the VMs are up and the agents are not.
+    #[displaydoc("all VMs are up, but no agent is running on them")]
     AgentsNotRunning,
     /// All members are in one availability zone, which may have failed.
+    #[displaydoc("all members are in one availability zone: the zone or its network is down, or this VM is isolated")]
     AzOutage,
+    #[displaydoc("power or the network is down, or this VM is isolated")]
     Unknown,
-}
-
-impl fmt::Display for NoAgentReachableCause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            NoAgentReachableCause::WrongCredentials => {
-                "all agents return invalid responses: check password, certificates and addresses"
-            }
-            NoAgentReachableCause::AgentsNotRunning => "all VMs are up, but no agent is running on them",
-            NoAgentReachableCause::AzOutage => {
-                "all members are in one availability zone: the zone or its network is down, or this VM is isolated"
-            }
-            NoAgentReachableCause::Unknown => "power or the network is down, or this VM is isolated",
-        })
-    }
 }
 
 /// Reason why writes are stalled although a primary component exists. Variants list the members involved.
@@ -169,23 +158,16 @@ impl fmt::Display for WriteStallCause {
 }
 
 /// Whether the members of a fully stopped cluster shut down cleanly or crashed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
 pub enum ClusterShutdownKind {
+    #[displaydoc("all were stopped cleanly")]
     Clean,
+    #[displaydoc("none was stopped cleanly")]
     Crashed,
+    #[displaydoc("some were stopped cleanly, some were not")]
     Mixed,
+    #[displaydoc("none has data")]
     NoData,
-}
-
-impl fmt::Display for ClusterShutdownKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ClusterShutdownKind::Clean => "all were stopped cleanly",
-            ClusterShutdownKind::Crashed => "none was stopped cleanly",
-            ClusterShutdownKind::Mixed => "some were stopped cleanly, some were not",
-            ClusterShutdownKind::NoData => "none has data",
-        })
-    }
 }
 
 impl ClusterFinding {

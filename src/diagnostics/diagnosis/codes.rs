@@ -276,22 +276,15 @@ impl fmt::Display for WarningCode {
 }
 
 /// Reliability of a diagnosis, given how many members were reachable and how often they were polled.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, displaydoc::Display)]
 pub enum DiagnosisConfidence {
     /// All members were reachable, or several members confirm the diagnosis.
+    #[displaydoc("certain")]
     Certain,
     /// The diagnosis is based on a single member's report or on a single poll of a changing state.
+    #[displaydoc("based on a single member or poll")]
     Unconfirmed,
     /// An unreachable member could contradict the diagnosis, or no diagnosis rule matched.
+    #[displaydoc("not known for certain")]
     Unknown,
-}
-
-impl fmt::Display for DiagnosisConfidence {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            DiagnosisConfidence::Certain => "certain",
-            DiagnosisConfidence::Unconfirmed => "based on a single member or poll",
-            DiagnosisConfidence::Unknown => "not known for certain",
-        })
-    }
 }

@@ -1,14 +1,15 @@
 //! The steps with which an operator ends a deadlock of Galera's appliers.
 
-use std::fmt;
-
 use protocol::shell_commands::{SQL_CLIENT_COMMAND, ShellCommand};
 
 /// One step that ends an applier deadlock. Each variant holds the member on which the step runs.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum DeadlockStep {
+    #[displaydoc("on {0}, which is not deadlocked, secure quorum")]
     RaiseWeight(String),
+    #[displaydoc("on {0}, kill mariadbd. It then rejoins by SST")]
     KillServer(String),
+    #[displaydoc("on {0}, reset the weight once all members are Synced")]
     ResetWeight(String),
 }
 
@@ -22,15 +23,5 @@ impl DeadlockStep {
             DeadlockStep::ResetWeight(member) => (member, set_weight(1)),
         };
         ShellCommand { member: Some(member.clone()), command_line }
-    }
-}
-
-impl fmt::Display for DeadlockStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DeadlockStep::RaiseWeight(member) => write!(f, "on {member}, which is not deadlocked, secure quorum"),
-            DeadlockStep::KillServer(member) => write!(f, "on {member}, kill mariadbd. It then rejoins by SST"),
-            DeadlockStep::ResetWeight(member) => write!(f, "on {member}, reset the weight once all members are Synced"),
-        }
     }
 }

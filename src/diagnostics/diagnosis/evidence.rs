@@ -134,14 +134,9 @@ impl fmt::Display for MemberConfigMismatch {
 }
 
 /// A pair of members in which `from` cannot connect to the Galera port of `to`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("{from} cannot reach {to} on the Galera port")]
 pub struct BrokenPeerLink {
     pub from: String,
     pub to: String,
-}
-
-impl fmt::Display for BrokenPeerLink {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot reach {} on the Galera port", self.from, self.to)
-    }
 }

@@ -21,16 +21,11 @@ use crate::diagnosis::{
 };
 
 /// An automatic action that maintenance mode currently blocks, and the member that would perform it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("{member} would {action}")]
 pub struct DeferredMemberAction {
     pub member: String,
     pub action: DeferredAction,
-}
-
-impl fmt::Display for DeferredMemberAction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} would {}", self.member, self.action)
-    }
 }
 
 /// An action that a supervisor would take as soon as maintenance mode ends.

@@ -3,7 +3,6 @@
 //! Donor and joiner do not negotiate compression, and their settings differ during a rolling deploy. A joiner therefore
 //! accepts both compressed and uncompressed streams.
 
-use std::fmt;
 use std::io::{BufWriter, Read, Write, copy};
 
 use anyhow::{Context, Result, ensure};
@@ -16,14 +15,9 @@ const ZSTD_LEVEL: i32 = 1;
 const WRITE_BUFFER_BYTES: usize = 256 << 10;
 
 /// Error for an mbstream that ends in the middle of a chunk.
-#[derive(Debug)]
+#[derive(Debug, displaydoc::Display)]
+#[displaydoc("the stream is truncated")]
 pub struct TruncatedStream;
-
-impl fmt::Display for TruncatedStream {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the stream is truncated")
-    }
-}
 
 /// Compresses `input` to `output` with zstd.
 pub fn compress(mut input: impl Read, output: impl Write) -> Result<()> {

@@ -4,7 +4,6 @@
 //! resolved on its own thread, and concurrent callers share that lookup's result.
 
 use std::collections::HashMap;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
@@ -13,24 +12,15 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 /// A failed DNS lookup. The first field of each variant is the host name.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ResolveError {
     /// No name server responded before the timeout.
+    #[error("DNS lookup of {0} timed out")]
     TimedOut(String),
     /// The name does not exist or the lookup failed. The second field is the cause.
+    #[error("DNS lookup of {0} failed: {1}")]
     Failed(String, String),
 }
-
-impl fmt::Display for ResolveError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ResolveError::TimedOut(name) => write!(f, "DNS lookup of {name} timed out"),
-            ResolveError::Failed(name, reason) => write!(f, "DNS lookup of {name} failed: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for ResolveError {}
 
 type ResolveResult = Result<IpAddr, ResolveError>;
 type ResolveCallbacks = Vec<Box<dyn FnOnce(ResolveResult) + Send>>;

@@ -38,33 +38,26 @@ pub struct MemberBackupStatus {
 }
 
 /// An operation that the `backup` job performs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, displaydoc::Display)]
 #[serde(rename_all = "snake_case")]
 pub enum BackupTask {
+    #[displaydoc("take the backup")]
     Take,
     /// Restore a backup into a scratch directory to test it.
+    #[displaydoc("verify the backup")]
     Verify,
     /// Restore a backup at an operator's request. Includes the `dump` and `unpack` commands.
+    #[displaydoc("restore a backup")]
     Restore,
     /// List the backups in the repository.
+    #[displaydoc("list the backups")]
     List,
     /// Check the MACs of the listed files. Files that fail are ignored, so other tasks continue.
+    #[displaydoc("authenticate the repository")]
     Authenticate,
     /// Delete expired backups, unfinished backups and unneeded binlogs. Part of `take`, which does not fail with it.
+    #[displaydoc("remove old backups and binlogs")]
     Prune,
-}
-
-impl Display for BackupTask {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            BackupTask::Take => "take the backup",
-            BackupTask::Verify => "verify the backup",
-            BackupTask::Restore => "restore a backup",
-            BackupTask::List => "list the backups",
-            BackupTask::Authenticate => "authenticate the repository",
-            BackupTask::Prune => "remove old backups and binlogs",
-        })
-    }
 }
 
 /// Identifies one run of a task by the time at which it ended.
@@ -111,52 +104,41 @@ impl Display for BackupTaskFailure {
 }
 
 /// State of binlog archiving on one member.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, displaydoc::Display)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum BinlogArchiveState {
     /// Binlog archiving is disabled.
     #[default]
+    #[displaydoc("archive_binlogs is off")]
     Off,
     /// Another member is archiving, or this member is not Synced.
+    #[displaydoc("binlog archiving is on standby, or waiting for mariadbd or the repository")]
     Standby,
     /// This member recently archived all committed transactions.
+    #[displaydoc("archiving")]
     Archiving,
     /// Archiving cannot start because the repository has no full backup.
+    #[displaydoc("waiting for the first full backup")]
     NoBackup,
     /// This member's binlog lacks the transactions that must be archived next.
+    #[displaydoc("its binary log lacks transactions after backup {backup}")]
     BinlogGap {
         /// Name of the newest backup when the gap was found.
         backup: String,
     },
     /// This member made a non-replicated schema change, which the archived binlogs do not contain.
+    #[displaydoc("waiting for a new backup: a local schema change was made after backup {backup}")]
     LocalSchemaChange {
         /// Name of the newest backup when the schema change was found.
         backup: String,
     },
-    Failed {
-        reason: String,
-    },
+    #[displaydoc("{reason}")]
+    Failed { reason: String },
 }
 
 impl BinlogArchiveState {
     /// Returns whether the member made a local schema change after the newest backup, and so waits for a new one.
     pub fn awaits_backup_after_schema_change(&self, newest_name: &str) -> bool {
         matches!(self, BinlogArchiveState::LocalSchemaChange { backup } if *backup == newest_name)
-    }
-}
-
-impl Display for BinlogArchiveState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Off => f.write_str("archive_binlogs is off"),
-            Self::Standby => f.write_str("binlog archiving is on standby, or waiting for mariadbd or the repository"),
-            Self::Archiving => f.write_str("archiving"),
-            Self::NoBackup => f.write_str("waiting for the first full backup"),
-            Self::BinlogGap { backup } => write!(f, "its binary log lacks transactions after backup {backup}"),
-            Self::LocalSchemaChange { backup } => {
-                write!(f, "waiting for a new backup: a local schema change was made after backup {backup}")
-            }
-            Self::Failed { reason } => f.write_str(reason),
-        }
     }
 }

@@ -168,31 +168,18 @@ impl fmt::Display for ArbitratorDecision {
 
 /// Reason to kill `garbd` instead of stopping it gracefully. A killed `garbd` sends no leave message, so the remaining
 /// nodes count its vote as lost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
 pub enum GarbdKillReason {
     /// No member is running, but members may start PC recovery at any moment and would trust a message from `garbd`.
+    #[displaydoc("no member is running, and garbd's leave message could mislead a PC recovery")]
     NoLiveMember,
     /// After a graceful leave the joiners would keep quorum without any data, and take it from any member that
     /// reconnects.
+    #[displaydoc("only joiners remain; if garbd left gracefully, they would keep quorum without data")]
     OnlyJoinersRemain,
     /// `garbd` has lost its group connection and is filling the disk with log output.
+    #[displaydoc("garbd has lost its group connection and would fill the disk with its log")]
     FatalError,
-}
-
-impl fmt::Display for GarbdKillReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            GarbdKillReason::NoLiveMember => {
-                f.write_str("no member is running, and garbd's leave message could mislead a PC recovery")
-            }
-            GarbdKillReason::FatalError => {
-                f.write_str("garbd has lost its group connection and would fill the disk with its log")
-            }
-            GarbdKillReason::OnlyJoinersRemain => {
-                f.write_str("only joiners remain; if garbd left gracefully, they would keep quorum without data")
-            }
-        }
-    }
 }
 
 /// Returns the reason to kill `garbd`, or `None` if it should leave its group gracefully.

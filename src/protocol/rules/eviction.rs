@@ -6,8 +6,6 @@
 //! If two servers crash in the same view, the first cannot answer the second one's supervisor, so at most one is
 //! evicted.
 
-use std::fmt;
-
 use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepStatus;
@@ -51,23 +49,14 @@ impl ViewMembership {
 }
 
 /// Reason why a crashed server is not evicted from the view, so that the survivors wait for Galera's timeout.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EvictionRefused {
+    #[error("the cluster has an arbitrator, whose evict list cannot be cleared")]
     Arbitrator,
+    #[error("the component had fewer than three members")]
     NoMajorityLeft,
+    #[error("another member is unreachable, joining or in another view, or has an evict list or a custom pc.weight")]
     Unconfirmed,
-}
-
-impl fmt::Display for EvictionRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            EvictionRefused::Arbitrator => "the cluster has an arbitrator, whose evict list cannot be cleared",
-            EvictionRefused::NoMajorityLeft => "the component had fewer than three members",
-            EvictionRefused::Unconfirmed => {
-                "another member is unreachable, joining or in another view, or has an evict list or a custom pc.weight"
-            }
-        })
-    }
 }
 
 /// Decides whether a crashed server may be evicted, and returns the survivor that should evict it.

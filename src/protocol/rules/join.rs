@@ -58,35 +58,44 @@ use crate::types::observation::{HostStatus, Observation};
 use crate::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
 /// Reason why a member may join the primary component.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum JoinAllowed {
+    #[displaydoc("this member has no data to lose")]
     NoData,
     /// The cluster has every commit of the member.
-    Behind {
-        position: Position,
-    },
+    #[displaydoc("the cluster has all commits up to {position}")]
+    Behind { position: Position },
     /// Only an upper bound on the member's position is known, and the cluster has everything up to it. A position after
     /// an unrecorded bootstrap also counts as a bound. A bound is not proof, so the data is quarantined before the SST.
-    UpperBoundInCluster {
-        upper_bound: Position,
-    },
+    #[displaydoc(
+        "the exact position is unknown, but the cluster has all commits up to its upper bound {upper_bound}; the \
+         data directory is quarantined and an SST follows"
+    )]
+    UpperBoundInCluster { upper_bound: Position },
     /// The member has data but no reliable epoch history, so it may have diverged unnoticed. The data is quarantined
     /// before the SST.
-    NoEpochHistory {
-        position: Position,
-    },
+    #[displaydoc(
+        "position {position} has no epoch history, so the cluster may lack some of its commits; the data directory \
+         is quarantined and an SST follows"
+    )]
+    NoEpochHistory { position: Position },
     /// An operator restored a backup and discarded the data at exactly this position. The data is quarantined before
     /// the SST.
-    DiscardedByRestore {
-        position: Position,
-    },
+    #[displaydoc(
+        "an operator restored a backup and discarded this member's data at {position}; the data directory is \
+         quarantined and an SST follows"
+    )]
+    DiscardedByRestore { position: Position },
     /// The member's data is known to differ from that of the others, and Galera might overwrite it with an SST. The
     /// data is quarantined first.
-    DiffersWithoutIst {
-        position: Position,
-    },
+    #[displaydoc(
+        "this member's data differs from that of other members, and an IST from {position} is not certain; the \
+         data directory is quarantined and an SST follows"
+    )]
+    DiffersWithoutIst { position: Position },
     /// An earlier SST was interrupted. The join rule was checked before that SST, which has already overwritten the old
     /// data.
+    #[displaydoc("the previous SST was interrupted and will be retried")]
     RetrySst,
 }
 
@@ -100,36 +109,6 @@ impl JoinAllowed {
             | JoinAllowed::NoEpochHistory { .. }
             | JoinAllowed::DiffersWithoutIst { .. }
             | JoinAllowed::DiscardedByRestore { .. } => false,
-        }
-    }
-}
-
-impl fmt::Display for JoinAllowed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            JoinAllowed::NoData => f.write_str("this member has no data to lose"),
-            JoinAllowed::Behind { position } => write!(f, "the cluster has all commits up to {position}"),
-            JoinAllowed::UpperBoundInCluster { upper_bound } => write!(
-                f,
-                "the exact position is unknown, but the cluster has all commits up to its upper bound {upper_bound}; \
-                 the data directory is quarantined and an SST follows"
-            ),
-            JoinAllowed::NoEpochHistory { position } => write!(
-                f,
-                "position {position} has no epoch history, so the cluster may lack some of its commits; the data \
-                 directory is quarantined and an SST follows"
-            ),
-            JoinAllowed::DiscardedByRestore { position } => write!(
-                f,
-                "an operator restored a backup and discarded this member's data at {position}; the data directory is \
-                 quarantined and an SST follows"
-            ),
-            JoinAllowed::DiffersWithoutIst { position } => write!(
-                f,
-                "this member's data differs from that of other members, and an IST from {position} is not certain; \
-                 the data directory is quarantined and an SST follows"
-            ),
-            JoinAllowed::RetrySst => f.write_str("the previous SST was interrupted and will be retried"),
         }
     }
 }
@@ -248,38 +227,24 @@ impl fmt::Display for AbandonDataLoss {
 }
 
 /// Reason why an operator cannot abandon a member's data right now.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AbandonDataRefused {
     /// The named member's supervisor is not running, so its position has not been recovered.
+    #[error(
+        "galera-start is not running on {0}, so its position is unknown. Start it there; it usually rejoins \
+         automatically: `monit start mariadb`"
+    )]
     DatadirUninspected(String),
     /// No member of the primary component is Synced or Donor, so none can provide an SST.
+    #[error("no member of the primary component can be a donor yet; try again in a moment")]
     NoDonor,
+    #[error("no primary component is reachable, so there is nothing to join; this data may be the only copy")]
     NoPrimary,
+    #[error("there is more than one primary component; resolve the split brain first")]
     SplitBrain,
     /// The primary component cannot be joined yet, even after abandoning the data.
+    #[error("{0}")]
     JoinBlocked(JoinRefused),
-}
-
-impl fmt::Display for AbandonDataRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AbandonDataRefused::DatadirUninspected(member) => write!(
-                f,
-                "galera-start is not running on {member}, so its position is unknown. Start it there; it usually \
-                 rejoins automatically: `monit start mariadb`"
-            ),
-            AbandonDataRefused::NoDonor => {
-                f.write_str("no member of the primary component can be a donor yet; try again in a moment")
-            }
-            AbandonDataRefused::NoPrimary => f.write_str(
-                "no primary component is reachable, so there is nothing to join; this data may be the only copy",
-            ),
-            AbandonDataRefused::SplitBrain => {
-                f.write_str("there is more than one primary component; resolve the split brain first")
-            }
-            AbandonDataRefused::JoinBlocked(refusal) => refusal.fmt(f),
-        }
-    }
 }
 
 /// Checks whether an operator may abandon this member's data in favor of an SST, and returns what would be lost.

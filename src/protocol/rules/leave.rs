@@ -185,27 +185,20 @@ impl fmt::Display for LeaveRefused {
 }
 
 /// Reason why no remaining member is known to have the data of a member that is being deleted.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum OnlyCopyReason {
+    #[displaydoc("no remaining member is serving ({0})")]
     NoPeerServing(PeersByAvailability),
+    #[displaydoc("no remaining member is primary")]
     NoPrimary,
+    #[displaydoc("there are two primary components")]
     SplitBrain,
     /// The member could join the remaining members, but only after quarantining data that they may lack.
+    #[displaydoc("{0}")]
     DataNotProvenInCluster(JoinAllowed),
     /// The join rule would not let the member join the remaining members.
+    #[displaydoc("{0}")]
     JoinRefused(JoinRefused),
-}
-
-impl fmt::Display for OnlyCopyReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            OnlyCopyReason::NoPeerServing(others) => write!(f, "no remaining member is serving ({others})"),
-            OnlyCopyReason::NoPrimary => f.write_str("no remaining member is primary"),
-            OnlyCopyReason::SplitBrain => f.write_str("there are two primary components"),
-            OnlyCopyReason::DataNotProvenInCluster(reason) => reason.fmt(f),
-            OnlyCopyReason::JoinRefused(refusal) => refusal.fmt(f),
-        }
-    }
 }
 
 /// Reason why a reachable peer is not serving.

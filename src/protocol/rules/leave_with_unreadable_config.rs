@@ -3,8 +3,6 @@
 //! The peers cannot be polled, so the [`leave`](super::leave) rule cannot run. The stop is allowed only if that rule
 //! would allow it whatever the peers reported.
 
-use std::fmt;
-
 /// The facts about a member that are available without its configuration.
 #[derive(Debug, Clone, Copy)]
 pub struct UnconfiguredMember {
@@ -16,27 +14,20 @@ pub struct UnconfiguredMember {
 }
 
 /// Reason why a member without a usable configuration must not be stopped.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnconfiguredLeaveRefused {
+    #[error(
+        "This member is running, and without its configuration it cannot check that the cluster would keep quorum. \
+         Run `galera-ctl status` on another member. If the other members are Synced, stop this one with \
+         --skip-drain, which still stops mariadbd gracefully"
+    )]
     MayCostQuorum,
+    #[error(
+        "BOSH is about to delete this member, and without its configuration it cannot check whether it has the \
+         last copy of the data. Deploy a correct configuration first, or use --skip-drain if another member is \
+         Synced"
+    )]
     MayBeLastCopy,
-}
-
-impl fmt::Display for UnconfiguredLeaveRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            UnconfiguredLeaveRefused::MayCostQuorum => {
-                "This member is running, and without its configuration it cannot check that the cluster would keep \
-                 quorum. Run `galera-ctl status` on another member. If the other members are Synced, stop this one \
-                 with --skip-drain, which still stops mariadbd gracefully"
-            }
-            UnconfiguredLeaveRefused::MayBeLastCopy => {
-                "BOSH is about to delete this member, and without its configuration it cannot check whether it has the \
-                 last copy of the data. Deploy a correct configuration first, or use --skip-drain if another member is \
-                 Synced"
-            }
-        })
-    }
 }
 
 /// Checks whether a member without a usable configuration may stop: only if nothing is running and no data is about to

@@ -4,8 +4,6 @@
 //! component counts as manually bootstrapped if none of its members has a record of its origin. Exactly one member then
 //! records the new epoch, so that the epoch history does not fork.
 
-use std::fmt;
-
 use super::primary_component::{
     PrimaryComponent, PrimaryComponents, count_members_and_arbitrators, find_primary_components,
 };
@@ -26,57 +24,35 @@ pub enum PrimaryOrigin {
 }
 
 /// The evidence that a primary component was bootstrapped manually.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
 pub enum ManualBootstrapSign {
+    #[displaydoc("made primary with pc.bootstrap")]
     PcBootstrap,
     /// `mariadbd` is running with `--wsrep-new-cluster`.
+    #[displaydoc("found running with --wsrep-new-cluster")]
     NewClusterFlag,
     /// `wsrep_cluster_address` was changed at runtime, so the server left its group and started a new one.
+    #[displaydoc("it left its group and started a new one (wsrep_cluster_address)")]
     ClusterAddressChanged,
     /// The server is in a component that descends from no recorded view, and there is no more specific sign.
+    #[displaydoc("found running in a component of its own, which descends from no recorded view")]
     UnexplainedComponent,
 }
 
-impl fmt::Display for ManualBootstrapSign {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ManualBootstrapSign::PcBootstrap => "made primary with pc.bootstrap",
-            ManualBootstrapSign::NewClusterFlag => "found running with --wsrep-new-cluster",
-            ManualBootstrapSign::ClusterAddressChanged => {
-                "it left its group and started a new one (wsrep_cluster_address)"
-            }
-            ManualBootstrapSign::UnexplainedComponent => {
-                "found running in a component of its own, which descends from no recorded view"
-            }
-        })
-    }
-}
-
 /// Reason why the origin of a primary component cannot be determined yet.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
 pub enum OriginUnknownReason {
+    #[displaydoc("this member is no longer in a primary component")]
     NoPrimary,
     /// The peers have conflicting epoch histories.
+    #[displaydoc("the other members have conflicting epoch histories")]
     ForkedHistory,
     /// This member does not know the origin, and an unreachable member of the component might.
+    #[displaydoc("this member does not know how its component was formed, and not all of its members are reachable")]
     NotAllReachable,
     /// The component was bootstrapped manually, and the view's representative has not recorded the epoch yet.
+    #[displaydoc("this component was bootstrapped manually, and its representative has not recorded the epoch yet")]
     NotYetRecorded,
-}
-
-impl fmt::Display for OriginUnknownReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            OriginUnknownReason::NoPrimary => "this member is no longer in a primary component",
-            OriginUnknownReason::ForkedHistory => "the other members have conflicting epoch histories",
-            OriginUnknownReason::NotAllReachable => {
-                "this member does not know how its component was formed, and not all of its members are reachable"
-            }
-            OriginUnknownReason::NotYetRecorded => {
-                "this component was bootstrapped manually, and its representative has not recorded the epoch yet"
-            }
-        })
-    }
 }
 
 /// Returns the primary component that contains the member `own_name`, if any.

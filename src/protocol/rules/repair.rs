@@ -1,8 +1,6 @@
 //! Rules for a member whose data differs from that of the others: which member a repair may copy, and when a join must
 //! quarantine the data first.
 
-use std::fmt;
-
 use galera::position::Position;
 use galera::wsrep::WsrepStatus;
 
@@ -16,16 +14,11 @@ use crate::types::observation::{Observation, PeerStatus};
 const GCACHE_MARGIN_DIVISOR: u64 = 10;
 
 /// Reason why the member that an operator named cannot be the donor of a repair.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("{source} cannot be the source of the repair: {reason}")]
 pub struct RepairSourceUnusable {
     pub source: String,
     reason: String,
-}
-
-impl fmt::Display for RepairSourceUnusable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot be the source of the repair: {}", self.source, self.reason)
-    }
 }
 
 /// Checks that `source` can send `own` an SST now, and returns the source's observation.

@@ -2,8 +2,6 @@
 //!
 //! Planned work can always wait, so these checks are stricter than the leave rule: any doubt is a refusal.
 
-use std::fmt;
-
 use galera::uuid::Uuid;
 
 use super::health::{HealthState, evaluate_health, has_write_impairment};
@@ -14,33 +12,26 @@ use crate::maintenance::ClusterMaintenance;
 use crate::types::observation::{PeerStatus, SupervisorPhase};
 
 /// Reason why planned work on a member may not start. A leading `String` field is the name of the member concerned.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RollingWorkRefused {
     /// A member is unhealthy or unreachable, or no other member can take over the clients.
+    #[error("{0}")]
     SwitchoverRefused(SwitchoverRefused),
+    #[error("{0} is in maintenance")]
     Maintenance(String),
     /// Another operation has fenced a member. Holds the member's name and the fence's owner.
+    #[error("{0} is fenced by {1}")]
     Fenced(String, String),
     /// The named member is Synced, but its supervisor is not in the Serving phase or its writes are starting to stall.
+    #[error("{0} is Synced but not stable yet")]
     NotStable(String),
+    #[error("a backup is being taken from {0}")]
     BackupRunning(String),
     /// A member or an arbitrator is missing from the primary component.
+    #[error("a member or an arbitrator is not in the primary component")]
     VoteMissing,
+    #[error("{0}")]
     LeaveRefused(Box<LeaveRefused>),
-}
-
-impl fmt::Display for RollingWorkRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RollingWorkRefused::SwitchoverRefused(reason) => reason.fmt(f),
-            RollingWorkRefused::Maintenance(name) => write!(f, "{name} is in maintenance"),
-            RollingWorkRefused::Fenced(name, owner) => write!(f, "{name} is fenced by {owner}"),
-            RollingWorkRefused::NotStable(name) => write!(f, "{name} is Synced but not stable yet"),
-            RollingWorkRefused::BackupRunning(name) => write!(f, "a backup is being taken from {name}"),
-            RollingWorkRefused::VoteMissing => f.write_str("a member or an arbitrator is not in the primary component"),
-            RollingWorkRefused::LeaveRefused(reason) => reason.fmt(f),
-        }
-    }
 }
 
 /// Checks whether the operation `operation_id` may start planned work on the member `name`.

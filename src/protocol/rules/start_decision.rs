@@ -205,40 +205,23 @@ impl fmt::Display for NoPrimaryReason {
 }
 
 /// A way to start without a coordinated bootstrap, and the reason why it was rejected.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum RejectedStartOption {
+    #[displaydoc("{0}")]
     FirstDeploy(BootstrapRefused),
+    #[displaydoc("{0}")]
     PcRecovery(PcRecoveryBlocked),
 }
 
-impl fmt::Display for RejectedStartOption {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RejectedStartOption::FirstDeploy(refusal) => refusal.fmt(f),
-            RejectedStartOption::PcRecovery(reason) => reason.fmt(f),
-        }
-    }
-}
-
 /// Reason why a bootstrap that is proven safe still needs an operator to start it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum OperatorRequiredReason {
     /// The `auto_recovery` property is set to `errand`.
+    #[displaydoc("auto_recovery is `errand`")]
     AutoRecoveryDisabled,
     /// The named bootstrap candidate has no epoch history, so it may have missed a later bootstrap.
+    #[displaydoc("{0} has data but no epoch history (its member state was lost, or it is new to this release)")]
     NoEpochHistory(String),
-}
-
-impl fmt::Display for OperatorRequiredReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            OperatorRequiredReason::AutoRecoveryDisabled => f.write_str("auto_recovery is `errand`"),
-            OperatorRequiredReason::NoEpochHistory(name) => write!(
-                f,
-                "{name} has data but no epoch history (its member state was lost, or it is new to this release)"
-            ),
-        }
-    }
 }
 
 /// The decision that would apply if maintenance mode were off.

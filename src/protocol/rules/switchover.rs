@@ -1,7 +1,6 @@
 //! Rules for moving clients off a member: choosing a target, and checking that the proxies have switched.
 
 use std::cmp::Reverse;
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -36,39 +35,28 @@ impl ProxyStatus {
 }
 
 /// Reason why a switchover cannot proceed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SwitchoverRefused {
     /// No other member can take over the clients of the named member.
+    #[error("no other member can take the clients of {0}")]
     LastWriter(String),
+    #[error("there are two primary components")]
     SplitBrain,
+    #[error("{0} is not a member of this cluster")]
     UnknownMember(String),
+    #[error("{0} is not reachable")]
     Unreachable(String),
+    #[error("{0} cannot serve clients: {1}")]
     Unhealthy(String, HealthState),
     /// No proxy of this release is health-checking the members.
+    #[error("no proxy of this release health-checks this member")]
     NoProxy,
     /// The proxies have not chosen a writer, because no client has connected yet.
+    #[error("the proxies have no writer yet. Name one: `galera-ctl switchover MEMBER`")]
     NoWriter,
     /// The proxies report different writers.
+    #[error("the proxies disagree on the writer. Try again in a few seconds")]
     ProxiesDisagree,
-}
-
-impl fmt::Display for SwitchoverRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SwitchoverRefused::LastWriter(name) => write!(f, "no other member can take the clients of {name}"),
-            SwitchoverRefused::SplitBrain => f.write_str("there are two primary components"),
-            SwitchoverRefused::UnknownMember(name) => write!(f, "{name} is not a member of this cluster"),
-            SwitchoverRefused::Unreachable(name) => write!(f, "{name} is not reachable"),
-            SwitchoverRefused::Unhealthy(name, reason) => write!(f, "{name} cannot serve clients: {reason}"),
-            SwitchoverRefused::NoProxy => f.write_str("no proxy of this release health-checks this member"),
-            SwitchoverRefused::NoWriter => {
-                f.write_str("the proxies have no writer yet. Name one: `galera-ctl switchover MEMBER`")
-            }
-            SwitchoverRefused::ProxiesDisagree => {
-                f.write_str("the proxies disagree on the writer. Try again in a few seconds")
-            }
-        }
-    }
 }
 
 /// Returns the instance index of the writer that the proxies agree on, or `None` if none has chosen a writer yet. Fails

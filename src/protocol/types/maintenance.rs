@@ -18,10 +18,12 @@ pub const END_TIME_TOLERANCE_SECS: u64 = 60;
 const MAX_REVISION: u64 = 1 << 40;
 
 /// The part of the cluster that maintenance mode applies to.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, displaydoc::Display)]
 #[serde(from = "String", into = "String")]
 pub enum MaintenanceScope {
+    #[displaydoc("the whole cluster")]
     Cluster,
+    #[displaydoc("{0}")]
     Member(String),
 }
 
@@ -37,15 +39,6 @@ impl MaintenanceScope {
         match self {
             MaintenanceScope::Cluster => format!("{MAINTENANCE_COMMAND} off"),
             MaintenanceScope::Member(name) => format!("{MAINTENANCE_COMMAND} off {name}"),
-        }
-    }
-}
-
-impl fmt::Display for MaintenanceScope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MaintenanceScope::Cluster => f.write_str("the whole cluster"),
-            MaintenanceScope::Member(name) => f.write_str(name),
         }
     }
 }
@@ -83,17 +76,12 @@ pub enum MaintenanceModeState {
 
 /// An operation that was in progress on a member when maintenance mode was forced on, and that the operator must
 /// finish.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, displaydoc::Display)]
 #[serde(deny_unknown_fields)]
+#[displaydoc("{member}: {description}")]
 pub struct UnfinishedOperation {
     pub member: String,
     pub description: String,
-}
-
-impl fmt::Display for UnfinishedOperation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.member, self.description)
-    }
 }
 
 /// The maintenance mode setting for one scope. Records are ordered by revision first, and the greater record wins a

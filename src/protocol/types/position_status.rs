@@ -7,15 +7,15 @@ use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 /// A member's Galera position, or the reason why it has none.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, displaydoc::Display)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum PositionStatus {
-    Known {
-        position: Position,
-        source: PositionSource,
-    },
+    #[displaydoc("{position} ({source})")]
+    Known { position: Position, source: PositionSource },
     /// The member has never held cluster data.
+    #[displaydoc("no data")]
     Empty,
+    #[displaydoc("unknown: {detail}")]
     Unknown {
         reason: UnknownPositionReason,
         /// Explanation for the operator of why the position is unknown.
@@ -27,29 +27,22 @@ pub enum PositionStatus {
 }
 
 /// The source from which a member's position was read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, displaydoc::Display)]
 #[serde(rename_all = "snake_case")]
 pub enum PositionSource {
     /// `wsrep_last_committed` of the running server.
+    #[displaydoc("live SQL")]
     LiveSql,
     /// `grastate.dat` after a clean shutdown, while `mariadbd` is down.
+    #[displaydoc("clean stop")]
     CleanShutdown,
     /// The output of `mariadbd --wsrep-recover`, while the server is down.
+    #[displaydoc("recovered")]
     WsrepRecover,
     /// The position was read from the `--wsrep_start_position` argument of a `mariadbd` that does not accept SQL yet
     /// and has applied nothing since it started.
+    #[displaydoc("start argument")]
     StartArgument,
-}
-
-impl fmt::Display for PositionSource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            PositionSource::LiveSql => "live SQL",
-            PositionSource::CleanShutdown => "clean stop",
-            PositionSource::WsrepRecover => "recovered",
-            PositionSource::StartArgument => "start argument",
-        })
-    }
 }
 
 /// The reason why a member's position is unknown.
@@ -229,16 +222,6 @@ impl PositionStatus {
         match self {
             PositionStatus::Unknown { reason, detail, .. } => PositionStatus::Unknown { reason, detail, upper_bound },
             known => known,
-        }
-    }
-}
-
-impl fmt::Display for PositionStatus {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PositionStatus::Known { position, source } => write!(f, "{position} ({source})"),
-            PositionStatus::Empty => f.write_str("no data"),
-            PositionStatus::Unknown { detail, .. } => write!(f, "unknown: {detail}"),
         }
     }
 }

@@ -3,8 +3,6 @@
 //! Nothing is journaled when a VM loses power. The last state of a running server therefore counts only if a later
 //! event records its end, or if the same process still runs. Otherwise it is unknown from the last event on.
 
-use std::fmt;
-
 use diagnostics::journal_event::JournalEvent;
 use galera::timestamp::Timestamp;
 
@@ -39,16 +37,11 @@ pub(super) struct StateInterval {
 }
 
 /// A `mariadbd` process that ended without a recorded shutdown or crash.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("mariadbd had ended without a shutdown, as in a power loss, some time after {after}")]
 pub(super) struct UncleanExit {
     after: Timestamp,
     pub(super) before: Timestamp,
-}
-
-impl fmt::Display for UncleanExit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "mariadbd had ended without a shutdown, as in a power loss, some time after {}", self.after)
-    }
 }
 
 #[derive(Debug, Default)]

@@ -1,7 +1,5 @@
 //! Transitions for stopping `mariadbd` and for handling its exit.
 
-use std::fmt;
-
 use galera::gvwstate::SavedView;
 use galera::wsrep::WsrepClusterStatus;
 
@@ -12,30 +10,23 @@ use crate::types::fence::Fence;
 use crate::types::observation::StartMode;
 
 /// The reason why the supervisor stops a running `mariadbd`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum StopReason {
     /// The member leaves the cluster. Holds the reason that the caller gave.
+    #[displaydoc("{0}")]
     Leave(String),
     /// The named fence owner requested the stop. The member stays fenced.
+    #[displaydoc("requested by {0}")]
     FenceOwnerRequest(String),
     /// The coordinator aborts a joint bootstrap. The stop is canceled if the joint view forms in the meantime.
+    #[displaydoc("the joint bootstrap did not form its view")]
     AbortJointBootstrap,
     /// An operator abandons the member's data.
+    #[displaydoc("an operator is abandoning this member's data")]
     DataAbandoned,
     /// The process cannot reach Synced. The supervisor stops it and decides again how to start, without the saved view.
+    #[displaydoc("{0}")]
     Aborted(RestartReason),
-}
-
-impl fmt::Display for StopReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StopReason::Leave(reason) => f.write_str(reason),
-            StopReason::FenceOwnerRequest(owner) => write!(f, "requested by {owner}"),
-            StopReason::AbortJointBootstrap => f.write_str("the joint bootstrap did not form its view"),
-            StopReason::DataAbandoned => f.write_str("an operator is abandoning this member's data"),
-            StopReason::Aborted(reason) => reason.fmt(f),
-        }
-    }
 }
 
 /// The Galera component that remains after this member's `mariadbd` stops.

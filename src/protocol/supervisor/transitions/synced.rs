@@ -2,7 +2,6 @@
 //! persist it.
 
 use std::cmp::Ordering;
-use std::fmt;
 
 use galera::position::Position;
 use serde_json::json;
@@ -28,52 +27,34 @@ pub struct ManualBootstrapEvidence {
 }
 
 /// The origin of an epoch that was recorded without a bootstrap proof. Its text is stored in [`Epoch::proof`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, displaydoc::Display)]
 pub enum UnprovenEpochOrigin {
     /// A manual bootstrap or promotion, detected by the given sign.
+    #[displaydoc("manual bootstrap: {0}")]
     ManualBootstrap(ManualBootstrapSign),
     /// A manual bootstrap whose `mariadbd` exited before the supervisor could record it.
+    #[displaydoc("manual bootstrap; mariadbd exited before the supervisor recorded it")]
     ManualBootstrapThenExit,
     /// The member state was lost, and no peer had an epoch history.
+    #[displaydoc("the earlier epoch history was lost")]
     EpochHistoryLost,
     /// The cluster was already running when supervision began. Holds its position and size at that time.
+    #[displaydoc("found running at {0} in a component of {1}, with no record of its bootstrap")]
     AdoptedRunningCluster(Position, u32),
 }
 
-impl fmt::Display for UnprovenEpochOrigin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            UnprovenEpochOrigin::ManualBootstrap(sign) => write!(f, "manual bootstrap: {sign}"),
-            UnprovenEpochOrigin::ManualBootstrapThenExit => {
-                f.write_str("manual bootstrap; mariadbd exited before the supervisor recorded it")
-            }
-            UnprovenEpochOrigin::EpochHistoryLost => f.write_str("the earlier epoch history was lost"),
-            UnprovenEpochOrigin::AdoptedRunningCluster(position, size) => {
-                write!(f, "found running at {position} in a component of {size}, with no record of its bootstrap")
-            }
-        }
-    }
-}
-
 /// The reason why a Synced member cannot record its component's epoch history yet.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
 pub enum EpochHistoryUnresolved {
     /// The member cannot tell yet how the component became primary.
+    #[displaydoc("{0}")]
     OriginUnknownReason(OriginUnknownReason),
     /// The members' epoch histories have forked: neither is a prefix of the other.
+    #[displaydoc(
+        "the epoch histories of this member and its peers have forked; an operator must choose whose data to \
+         discard (galera-ctl rejoin)"
+    )]
     Forked,
-}
-
-impl fmt::Display for EpochHistoryUnresolved {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            EpochHistoryUnresolved::OriginUnknownReason(reason) => reason.fmt(f),
-            EpochHistoryUnresolved::Forked => f.write_str(
-                "the epoch histories of this member and its peers have forked; \
-                 an operator must choose whose data to discard (galera-ctl rejoin)",
-            ),
-        }
-    }
 }
 
 impl Transitions<'_> {

@@ -9,7 +9,6 @@ use host::mariadbd::datadir::DataDir;
 use host::print_line;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
-use protocol::format;
 use protocol::rules::restore::{RestoreConsent, check_restore};
 use report::pre_bootstrap_recorder::FullReportRecorder;
 use supervisor::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
@@ -100,6 +99,6 @@ pub(crate) fn restore_cluster(
 }
 
 pub(crate) fn print_refusal(reason: &impl std::fmt::Display) -> ProgramExit {
-    print_line!("{}", format::refusal_message(reason));
+    print_line!("{}", terminal::refusal_message(reason));
     ProgramExit::Refused
 }

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use host::files::{rename_durably, sync_filesystem};
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
-use protocol::terminal_text::wrap_indented;
+use terminal::wrap_indented;
 
 use crate::args::RestorePointArgs;
 use crate::binlog_replay::replay_binlogs;

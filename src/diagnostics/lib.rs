@@ -3,6 +3,7 @@
 //! - [`diagnosis`]: classifies the cluster and each member, with evidence, warnings and advice.
 //! - [`status_page`]: renders a diagnosis for a terminal, a browser or as JSON.
 //! - [`journal_event`]: describes the events in the members' journals.
+//! - [`member_table`]: the short table of states and positions that commands print.
 //! - [`writer`]: identifies the member that takes the clients.
 //! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
 //! - [`unfinished_operations`]: lists the operations that maintenance mode interrupts.
@@ -15,6 +16,7 @@ pub mod consistency_summary;
 pub mod diagnosis;
 pub mod journal_event;
 pub mod maintenance_exit;
+pub mod member_table;
 pub mod status_page;
 pub mod unfinished_operations;
 pub mod writer;

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use ::uuid::fmt::Hyphenated;
 use serde::{Deserialize, Serialize};
 
 /// A UUID, parsed from Galera's `8-4-4-4-12` hexadecimal form in either case.
@@ -50,13 +51,8 @@ impl FromStr for Uuid {
     type Err = ParseUuidError;
 
     fn from_str(text: &str) -> Result<Uuid, ParseUuidError> {
-        let error = || ParseUuidError(text.chars().take(60).collect());
-        let groups: Vec<&str> = text.split('-').collect();
-        let has_valid_shape = groups.iter().map(|g| g.len()).eq([8, 4, 4, 4, 12]);
-        if !has_valid_shape || !text.bytes().all(|b| b == b'-' || b.is_ascii_hexdigit()) {
-            return Err(error());
-        }
-        u128::from_str_radix(&groups.concat(), 16).map(Uuid).map_err(|_| error())
+        let parsed = text.parse::<Hyphenated>().map_err(|_| ParseUuidError(text.chars().take(60).collect()))?;
+        Ok(Uuid(parsed.as_uuid().as_u128()))
     }
 }
 
@@ -76,16 +72,7 @@ impl From<Uuid> for String {
 
 impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let n = self.0;
-        write!(
-            f,
-            "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
-            (n >> 96) as u32,
-            (n >> 80) as u16,
-            (n >> 64) as u16,
-            (n >> 48) as u16,
-            n & 0xffff_ffff_ffff
-        )
+        write!(f, "{}", ::uuid::Uuid::from_u128(self.0))
     }
 }
 

@@ -1,12 +1,6 @@
-//! Formatting helpers for operator-facing messages: sizes, durations, name lists and refusals.
+//! Formatting helpers for operator-facing messages: sizes, durations and name lists.
 
-use crate::terminal_text::wrap_indented;
 use crate::types::cluster_topology::join_names;
-
-/// Formats the closing message of a command that was refused and changed nothing, wrapped for a terminal.
-pub fn refusal_message(reason: &impl std::fmt::Display) -> String {
-    wrap_indented("", &format!("Refused: {reason}. Nothing was changed."))
-}
 
 /// Formats a byte count in whole KiB, MiB or GiB, rounded down.
 pub fn format_bytes(bytes: u64) -> String {

@@ -36,7 +36,7 @@
 //! | [`maintenance`] | Maintenance mode, which suspends automatic actions |
 //! | [`backup_status`] | What members publish about their backups |
 //! | [`exit_codes`], [`log_event`] | Process exit codes and log events |
-//! | [`mod@format`], [`terminal_text`], [`member_table`] | Formatting for an 80-column terminal |
+//! | [`mod@format`] | Sizes, durations and names in messages |
 //! | [`operator_instruction`], [`shell_commands`] | Instructions and commands suggested to the operator |
 //! | `fixtures`, `arbitrary` | Test fixtures and proptest strategies (feature `testing`) |
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
@@ -51,11 +51,9 @@ pub mod fixtures;
 pub mod format;
 pub mod log_event;
 pub mod maintenance;
-pub mod member_table;
 pub mod operator_instruction;
 pub mod rules;
 pub mod shell_commands;
 pub mod state;
 pub mod supervisor;
-pub mod terminal_text;
 pub mod types;

@@ -1,7 +1,6 @@
 //! Instructions for the operator, with the shell commands that carry them out.
 
 use crate::shell_commands::ShellCommand;
-use crate::terminal_text::wrap_after_prefix;
 
 /// One sentence of advice for the operator, and the shell commands that carry it out.
 pub struct OperatorInstruction {
@@ -29,13 +28,5 @@ impl OperatorInstruction {
     /// Returns the commands as lines to paste into a shell. A chain of commands is broken after each `&&`.
     pub fn command_lines(&self) -> impl Iterator<Item = &str> {
         self.commands.iter().flat_map(|command| command.split_inclusive(" && ")).map(str::trim_end)
-    }
-
-    /// Renders the wrapped text after `label`, followed by each command on its own indented line.
-    pub fn render_lines(&self, label: &str) -> Vec<String> {
-        let end = if self.commands.is_empty() { '.' } else { ':' };
-        let text = wrap_after_prefix(label, &format!("{}{end}", self.text));
-        let indent = " ".repeat(label.chars().count() + 2);
-        std::iter::once(text).chain(self.command_lines().map(|line| format!("{indent}{line}"))).collect()
     }
 }

@@ -2,13 +2,12 @@
 
 use std::fmt::{self, Write as _};
 
-use diagnostics::backup_summary;
 use diagnostics::diagnosis::Diagnosis;
+use diagnostics::{backup_summary, member_table};
 use galera::timestamp::Timestamp;
-use protocol::member_table;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::{PeerStatus, PortProbe};
+use terminal::wrap_indented;
 
 /// The part of `report.txt` that precedes the events.
 pub struct IncidentSummary<'a> {

@@ -33,10 +33,10 @@ use diagnostics::diagnosis::diagnose;
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::{Observation, PeerStatus};
 use serde_json::{Value, json};
+use terminal::wrap_indented;
 
 use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::incident_summary::{IncidentSummary, render_connectivity_matrix};

@@ -9,8 +9,8 @@ use galera::uuid::Uuid;
 use host::print_line;
 use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
-use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::unsupported_tables::TableCountWithExamples;
+use terminal::{wrap_after_prefix, wrap_indented};
 
 use crate::archived_transaction::ArchivedTransaction;
 use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};

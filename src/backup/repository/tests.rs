@@ -181,7 +181,7 @@ fn link_to_other_files_is_not_treated_as_an_unfinished_backup() {
 #[test]
 fn location_with_a_space_is_not_wrapped() {
     let repository = repository_in(Path::new("/my backups"), access("a"));
-    let wrapped = protocol::terminal_text::wrap_indented("", &format!("{} {repository}.", "x".repeat(74)));
+    let wrapped = terminal::wrap_indented("", &format!("{} {repository}.", "x".repeat(74)));
     assert!(wrapped.contains("/my backups"), "{wrapped}");
 }
 

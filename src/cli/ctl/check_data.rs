@@ -14,8 +14,8 @@ use host::config::MemberConfig;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_approx_duration, format_names};
-use protocol::terminal_text::{sanitize_for_terminal, wrap_indented};
 use serde::Serialize;
+use terminal::{sanitize_for_terminal, wrap_indented};
 
 const EXIT_DIFFERENT: u8 = 4;
 const EXIT_INCOMPLETE: u8 = 5;

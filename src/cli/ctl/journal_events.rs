@@ -11,7 +11,7 @@ use diagnostics::journal_event::JournalEvent;
 use galera::timestamp::Timestamp;
 use host::config::MemberConfig;
 use protocol::exit_codes::ProgramExit;
-use protocol::terminal_text::wrap_after_prefix;
+use terminal::wrap_after_prefix;
 
 /// Interval at which `--follow` checks the journals for new lines.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -12,9 +12,9 @@ use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, stat
 use host::agent_api::client::AgentClient;
 use host::config::{AgentClientConfig, MemberConfig};
 use protocol::exit_codes::ProgramExit;
-use protocol::terminal_text::sanitize_for_terminal;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
+use terminal::sanitize_for_terminal;
 
 /// Delay before the confirming poll. Must cover both `evs.suspect_timeout` and an agent's observation interval.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);

@@ -14,7 +14,6 @@ use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::{find_member, parse_duration};
 use protocol::exit_codes::ProgramExit;
-use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
@@ -120,6 +119,6 @@ pub(super) fn poll_members(config: &MemberConfig) -> Vec<PeerStatus> {
 }
 
 pub(super) fn print_refusal(reason: &impl Display) -> ProgramExit {
-    print_line!("{}", format::refusal_message(reason));
+    print_line!("{}", terminal::refusal_message(reason));
     ProgramExit::Refused
 }

@@ -8,13 +8,13 @@ use host::{log, print_line};
 use mysql::prelude::Queryable;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
-use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 use protocol::types::unsupported_tables::TableCountWithExamples;
 use serde_json::json;
 use supervisor::deploy_checks::option_check::read_my_cnf;
 use supervisor::deploy_checks::upgrade_check::{
     UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade,
 };
+use terminal::{wrap_after_prefix, wrap_indented};
 
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";

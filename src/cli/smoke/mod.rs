@@ -11,7 +11,7 @@ use host::print_line;
 use host::random::random_uuid;
 use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::errand_command;
-use protocol::terminal_text::wrap_long_lines;
+use terminal::wrap_long_lines;
 
 use self::client::SmokeSession;
 use self::config::{SmokeConfig, SqlEndpoint};

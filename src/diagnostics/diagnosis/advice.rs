@@ -18,6 +18,7 @@ use protocol::shell_commands::{
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::{Observation, WriteStall};
+use terminal::wrap_after_prefix;
 
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
@@ -125,16 +126,27 @@ impl OperatorAdvice {
     pub fn render_lines(&self) -> Vec<String> {
         let plain = |text: String| OperatorInstruction { text, commands: Vec::new() };
         let mut lines =
-            plain(capitalize_sentence(&self.automatic_action_with_blocker())).render_lines("  Automatic    ");
+            render_instruction(&plain(capitalize_sentence(&self.automatic_action_with_blocker())), "  Automatic    ");
         for (index, instruction) in self.first_step_instructions().iter().enumerate() {
-            lines.extend(instruction.render_lines(if index == 0 { "  First        " } else { "               " }));
+            lines.extend(render_instruction(
+                instruction,
+                if index == 0 { "  First        " } else { "               " },
+            ));
         }
         if let Some(last) = self.last_resort_instruction() {
-            lines.extend(last.render_lines("  Last resort  "));
+            lines.extend(render_instruction(&last, "  Last resort  "));
         }
-        lines.extend(plain(self.caution_text().to_owned()).render_lines("  Caution      "));
+        lines.extend(render_instruction(&plain(self.caution_text().to_owned()), "  Caution      "));
         lines
     }
+}
+
+/// Renders the instruction's wrapped text after `label`, followed by each command on its own indented line.
+fn render_instruction(instruction: &OperatorInstruction, label: &str) -> Vec<String> {
+    let end = if instruction.commands.is_empty() { '.' } else { ':' };
+    let text = wrap_after_prefix(label, &format!("{}{end}", instruction.text));
+    let indent = " ".repeat(label.chars().count() + 2);
+    std::iter::once(text).chain(instruction.command_lines().map(|line| format!("{indent}{line}"))).collect()
 }
 
 impl fmt::Display for OperatorAdvice {

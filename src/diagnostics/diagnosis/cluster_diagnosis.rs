@@ -3,8 +3,8 @@
 use std::fmt;
 
 use protocol::format::group_by_key;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::join_names;
+use terminal::wrap_indented;
 
 use super::advice::OperatorAdvice;
 use super::cluster_finding::ClusterFinding;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use protocol::format::format_bytes;
-use protocol::terminal_text::TERMINAL_WIDTH;
 use protocol::types::datadir::FileState;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use protocol::types::position_status::PositionStatus;
+use terminal::TERMINAL_WIDTH;
 
 /// Renders each member's process, ports, SQL probe, Galera state and position. Empty if no member is reachable.
 pub(super) fn render_process_and_galera_table(peers: &[PeerStatus]) -> Vec<String> {
@@ -152,18 +152,9 @@ fn align_columns<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) -> Vec
         return Vec::new();
     }
     let all: Vec<[String; N]> = std::iter::once(head.map(String::from)).chain(rows).collect();
-    let mut widths = [0; N];
-    for row in &all {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
+    let align =
+        |gap| terminal::align_columns(&all, gap).iter().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>();
     // The page indents by two columns.
-    let total_width = widths.iter().sum::<usize>() + 2 * N;
-    let separator = if total_width > TERMINAL_WIDTH { " " } else { "  " };
-    let line = |row: &[String; N]| {
-        let cells: Vec<String> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        cells.join(separator).trim_end().to_owned()
-    };
-    all.iter().map(line).collect()
+    let fits = |lines: &Vec<String>| lines.iter().all(|line| line.chars().count() + 2 <= TERMINAL_WIDTH);
+    Some(align(2)).filter(fits).unwrap_or_else(|| align(1))
 }

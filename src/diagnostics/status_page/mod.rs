@@ -20,10 +20,10 @@ use std::fmt::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use protocol::format::{capitalize_sentence, group_by_key};
-use protocol::terminal_text::wrap_indented;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::join_names;
 use protocol::types::observation::PeerStatus;
+use terminal::wrap_indented;
 
 pub use self::color::ColorMode;
 pub use self::json::DiagnoseJsonDocument;

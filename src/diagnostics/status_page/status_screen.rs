@@ -1,8 +1,8 @@
 //! Renders a [`ClusterOverview`] as the 80-column screen that `galera-ctl status` prints.
 
 use protocol::format::group_by_key;
-use protocol::terminal_text::{TERMINAL_WIDTH, wrap_after_prefix, wrap_indented};
 use protocol::types::cluster_topology::join_names;
+use terminal::{TERMINAL_WIDTH, wrap_after_prefix, wrap_indented};
 
 use super::ColorMode;
 use super::overview::{ClusterOverview, MemberRow, NextStep, Verdict};

@@ -9,8 +9,8 @@ use std::time::Duration;
 use clap::{Args, Parser};
 use galera::timestamp::Timestamp;
 use protocol::exit_codes::ProgramExit;
-use protocol::terminal_text::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
 use protocol::types::cluster_topology::{ClusterTopology, Member, join_names};
+use terminal::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
 
 use super::daemon::Daemon;
 use super::startup_failure_log;

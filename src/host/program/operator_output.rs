@@ -8,7 +8,7 @@ use std::time::Duration;
 macro_rules! print_line {
     ($($arg:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(std::io::stdout(), "{}", ::protocol::terminal_text::sanitize_for_terminal(&format!($($arg)*)));
+        let _ = writeln!(std::io::stdout(), "{}", ::terminal::sanitize_for_terminal(&format!($($arg)*)));
     }};
 }
 

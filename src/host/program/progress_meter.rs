@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use protocol::format::{format_approx_duration, format_bytes};
-use protocol::terminal_text::{TERMINAL_WIDTH, sanitize_for_terminal, wrap_indented};
+use terminal::{TERMINAL_WIDTH, sanitize_for_terminal, wrap_indented};
 
 use super::operator_output::LINE_INTERVAL;
 

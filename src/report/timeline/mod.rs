@@ -10,8 +10,8 @@ use std::fmt::Write as _;
 
 use diagnostics::journal_event::{EventKind, JournalEvent};
 use galera::timestamp::Timestamp;
-use protocol::terminal_text::wrap_after_prefix;
 use serde_json::{Value, json};
+use terminal::wrap_after_prefix;
 
 use self::states::{MemberHistory, StateInterval};
 

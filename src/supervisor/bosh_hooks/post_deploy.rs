@@ -2,12 +2,12 @@
 
 use anyhow::{Context, Result, bail};
 use diagnostics::diagnosis::diagnose;
+use diagnostics::member_table;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::{log, observe, print_line};
 use protocol::exit_codes::ProgramExit;
-use protocol::member_table;
 use protocol::rules::leave::PeersByAvailability;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::errand_command;

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use diagnostics::member_table;
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
 use host::agent_api::coordinator_commands::send_member_command;
@@ -16,7 +17,6 @@ use protocol::coordinator::{
     PollTargets,
 };
 use protocol::exit_codes::ProgramExit;
-use protocol::member_table;
 use protocol::rules::bootstrap::BootstrapMethod;
 use protocol::supervisor::transitions::EpochStamp;
 use protocol::types::cluster_topology::Member;

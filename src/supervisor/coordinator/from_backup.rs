@@ -23,7 +23,7 @@ use protocol::coordinator::{
     CommandResult, Coordinator, CoordinatorMode, MAX_ATTEMPTS, MemberCommand, fencing_coordinator,
 };
 use protocol::exit_codes::ProgramExit;
-use protocol::format::{self, format_names};
+use protocol::format::format_names;
 use protocol::rules::bootstrap::ForcedBootstrap;
 use protocol::rules::restore::{
     RestoreConsent, check_consent_to_stop_serving_members, check_restore, cluster_state_uuid,
@@ -31,12 +31,12 @@ use protocol::rules::restore::{
     plan_restore_epoch, primary_member_names,
 };
 use protocol::shell_commands::REJOIN_COMMAND;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::Member;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::epoch::Epoch;
 use protocol::types::observation::peer_status::total_position_recovery_progress;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use terminal::wrap_indented;
 
 use super::fence::FenceClient;
 use super::output::{describe_member_activity, following_coordinator_message};
@@ -85,7 +85,7 @@ pub fn bootstrap_from_backup(
                 runtime.progress.report(waiting_message(&reason, runtime.timeouts.stop))
             }
             Err(reason) => {
-                runtime.progress.finish(&format::refusal_message(&reason));
+                runtime.progress.finish(&terminal::refusal_message(&reason));
                 return Ok(ProgramExit::Refused);
             }
         }

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use host::program::operator_output::LINE_INTERVAL;
 use host::{log, print_line};
-use protocol::terminal_text::wrap_indented;
+use terminal::wrap_indented;
 
 /// Number of steps in the bootstrap's progress display.
 pub(super) const STEP_COUNT: usize = STEP_NAMES.len();

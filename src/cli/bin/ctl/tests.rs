@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::error::ErrorKind;
 use clap::{Command, CommandFactory, Parser};
-use protocol::terminal_text::{TERMINAL_WIDTH, wrap_long_lines};
+use terminal::{TERMINAL_WIDTH, wrap_long_lines};
 
 use super::Args;
 

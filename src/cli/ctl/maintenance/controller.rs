@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use diagnostics::diagnosis::{diagnose, is_member_healthy};
 use diagnostics::maintenance_exit::{check_maintenance_exit, predict_deferred_actions};
+use diagnostics::member_table;
 use diagnostics::unfinished_operations::operations_in_progress;
 use host::agent_api::client::{AgentClient, describe_error, is_unreachable};
 use host::agent_api::routes::{self, AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
@@ -16,8 +17,6 @@ use protocol::exit_codes::ProgramExit;
 use protocol::maintenance::{
     ActionInitiator, COOLDOWN_POLLS, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
 };
-use protocol::member_table;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::{Member, join_names};
 use protocol::types::fence::MAX_FENCE_SECS;
 use protocol::types::maintenance::{
@@ -25,6 +24,7 @@ use protocol::types::maintenance::{
     UnfinishedOperation,
 };
 use protocol::types::observation::PeerStatus;
+use terminal::wrap_indented;
 
 use super::output::member_lists::{self, MemberAcknowledgement};
 use super::output::{self, MaintenanceChangeRefused};

@@ -17,7 +17,6 @@ use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::{self, examples, print_error};
 use protocol::exit_codes::ProgramExit;
-use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
 
 use self::controller::{EnableMaintenanceRequest, MaintenanceController};
@@ -149,7 +148,7 @@ fn owner_or_current_user(owner: Option<String>) -> String {
 }
 
 fn print_refusal(reason: &impl std::fmt::Display) -> ProgramExit {
-    print_line!("{}", format::refusal_message(reason));
+    print_line!("{}", terminal::refusal_message(reason));
     ProgramExit::Refused
 }
 

@@ -19,14 +19,13 @@ use host::observe::{self, free_disk_bytes};
 use host::print_line;
 use host::state::backup_status_file;
 use protocol::exit_codes::ProgramExit;
-use protocol::format;
 use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join, explain_full_disk};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use terminal::wrap_indented;
 
 use self::choices::{QuarantineDumpInstructions, RejoinChoices};
 use self::refusals::RejoinRefused;
@@ -232,6 +231,6 @@ fn print_wrapped(message: &impl ToString) {
 }
 
 fn print_refusal(reason: &impl Display) -> ProgramExit {
-    print_line!("{}", format::refusal_message(reason));
+    print_line!("{}", terminal::refusal_message(reason));
     ProgramExit::Refused
 }

@@ -20,9 +20,9 @@ use protocol::coordinator::{FENCE_LEASE, StartupProgressTracker};
 use protocol::rules::health::HealthState;
 use protocol::rules::rolling_work::{RollingWorkRefused, check_rolling_work};
 use protocol::rules::switchover::SwitchoverRefused;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
+use terminal::wrap_indented;
 
 use super::switchover::{DrainGraceArgs, poll_members};
 

@@ -17,10 +17,10 @@ use protocol::format::format_names;
 use protocol::rules::leave::{BoshStopIntent, check_leave};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::repair::check_repair_source;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::consistency::Difference;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use terminal::wrap_indented;
 
 use super::restart::stop_member;
 use super::{POLL_INTERVAL, RollingMemberOperation};

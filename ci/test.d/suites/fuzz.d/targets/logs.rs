@@ -2,13 +2,11 @@
 
 #![no_main]
 
-use diagnostics::diagnosis::diagnose;
 use fuzz::{SECRET, lossy_text, mutate, split_input};
 use galera::garbd_log::GarbdComponent;
 use galera::log_markers::*;
 use galera::timestamp::Timestamp;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use protocol::fixtures::cluster_of_size;
 use report::member::SecretMasker;
 use report::timeline::{MemberJournal, Timeline};
 
@@ -55,7 +53,7 @@ fn check_journal(content: &str) {
     let journal = MemberJournal { member: "mysql/0".into(), text: content.replace('@', "<fuzz>"), running_since: None };
     let timeline = Timeline::from_journals(&[journal], Timestamp(0), Timestamp(2_000_000_000_000));
     let _ = (timeline.render_events(), timeline.events_json());
-    let html = timeline.render_html("c", &diagnose(&cluster_of_size(1), &[]), &[]);
+    let html = timeline.render_html("c", "Healthy", &[]);
     assert!(!html.contains("<fuzz>"), "journal text was not escaped in the HTML page");
 }
 

@@ -3,11 +3,11 @@
 use diagnostics::diagnosis::{WarningCode, diagnose};
 use diagnostics::maintenance_exit::DeferredMemberAction;
 use protocol::maintenance::ClusterMaintenance;
-use protocol::terminal_text::wrap_indented;
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::maintenance::{MaintenanceRecord, UnfinishedOperation};
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
+use terminal::wrap_indented;
 
 /// The result of sending maintenance records to one member.
 pub struct MemberAcknowledgement {

@@ -1,6 +1,12 @@
-//! Line wrapping and sanitizing of text for an 80-column terminal.
+//! Wraps, aligns and sanitizes text for an 80-column terminal.
+
+use std::io::Write;
+
+use tabwriter::TabWriter;
+use textwrap::{Options, WordSplitter};
 
 pub const TERMINAL_WIDTH: usize = 80;
+const NO_BREAK_SPACE: &str = "\u{a0}";
 
 /// Replaces control characters with spaces, except newlines and the color codes used in status output. This prevents
 /// terminal escape injection through client-chosen database and table names, which also appear in logs.
@@ -23,27 +29,19 @@ pub fn wrap_after_prefix(prefix: &str, text: &str) -> String {
 }
 
 fn wrap_with_hanging_indent(prefix: &str, indent: usize, text: &str) -> String {
-    let mut out = prefix.to_owned();
-    let (mut column, mut at_line_start) = (prefix.chars().count(), true);
-    for piece in split_unbreakable(text) {
-        let width = piece.chars().count();
-        if !at_line_start && column + 1 + width > TERMINAL_WIDTH {
-            out.push('\n');
-            out.push_str(&" ".repeat(indent));
-            (column, at_line_start) = (indent, true);
-        }
-        if !at_line_start {
-            out.push(' ');
-            column += 1;
-        }
-        out.push_str(&piece);
-        (column, at_line_start) = (column + width, false);
+    if text.trim().is_empty() {
+        return prefix.to_owned();
     }
-    out
+    // The only spaces left to break at are those between the pieces.
+    let pieces: Vec<String> = split_unbreakable(text).iter().map(|piece| piece.join(NO_BREAK_SPACE)).collect();
+    let indent = " ".repeat(indent);
+    let options = Options::new(TERMINAL_WIDTH).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    let lines = textwrap::fill(&pieces.join(" "), options.initial_indent(prefix).subsequent_indent(&indent));
+    lines.replace(NO_BREAK_SPACE, " ")
 }
 
 /// Splits `text` into the pieces that wrapping must keep whole: words, and commands in backticks.
-fn split_unbreakable(text: &str) -> Vec<String> {
+fn split_unbreakable(text: &str) -> Vec<Vec<&str>> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let mut rest = words.as_slice();
     let mut pieces = Vec::new();
@@ -54,7 +52,7 @@ fn split_unbreakable(text: &str) -> Vec<String> {
             0
         };
         let (piece, after) = rest.split_at(more + 1);
-        pieces.push(piece.join(" "));
+        pieces.push(piece.to_vec());
         rest = after;
     }
     pieces
@@ -84,6 +82,22 @@ pub fn wrap_long_lines(text: &str) -> String {
     out
 }
 
+/// Formats the closing message of a command that was refused and changed nothing, wrapped for a terminal.
+pub fn refusal_message(reason: &impl std::fmt::Display) -> String {
+    wrap_indented("", &format!("Refused: {reason}. Nothing was changed."))
+}
+
+/// Aligns the cells of `rows` in columns that are `gap` spaces apart. Returns one line per row. Every cell but the last
+/// of a row is padded, so an empty last cell leaves trailing spaces.
+pub fn align_columns<const N: usize>(rows: &[[String; N]], gap: usize) -> Vec<String> {
+    let mut table = TabWriter::new(Vec::new()).minwidth(0).padding(gap);
+    for row in rows {
+        // Writing to memory cannot fail.
+        let _ = writeln!(table, "{}", row.each_ref().map(|cell| cell.replace(['\t', '\n'], " ")).join("\t"));
+    }
+    String::from_utf8_lossy(&table.into_inner().unwrap_or_default()).lines().map(str::to_owned).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -103,6 +117,11 @@ mod tests {
         assert_eq!(text.split_whitespace().count(), 80);
         let long = "x".repeat(100);
         assert!(wrap_indented("", &format!("a {long} b")).contains(&long));
+    }
+
+    #[test]
+    fn prefix_is_kept_without_text() {
+        assert_eq!(wrap_after_prefix("mysql/0  ", ""), "mysql/0  ");
     }
 
     #[test]

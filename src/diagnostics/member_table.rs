@@ -1,23 +1,17 @@
 //! Renders the members' states and positions as a table for an 80-column terminal.
 
-use crate::terminal_text::wrap_after_prefix;
-use crate::types::observation::{Observation, PeerStatus};
-use crate::types::position_status::PositionStatus;
+use protocol::types::observation::{Observation, PeerStatus};
+use protocol::types::position_status::PositionStatus;
+use terminal::{align_columns, wrap_after_prefix};
 
 /// Renders one row per member: name, state, source of the position, and position.
 pub fn render_member_table(peers: &[PeerStatus]) -> String {
-    let rows: Vec<[String; 4]> = peers.iter().map(member_row).collect();
     let head = ["instance", "state", "source", "position"].map(String::from);
-    let all_rows: Vec<&[String; 4]> = std::iter::once(&head).chain(&rows).collect();
-    let column_width = |column: usize| {
-        all_rows.iter().filter_map(|r| r.get(column)).map(|c| c.chars().count()).max().unwrap_or_default()
-    };
-    let (a, b, c) = (column_width(0), column_width(1), column_width(2));
-    let lines: Vec<String> = all_rows
-        .iter()
-        .map(|[w, x, y, z]| wrap_after_prefix(&format!("{w:a$}  {x:b$}  {y:c$}  "), z).trim_end().to_owned())
-        .collect();
-    lines.join("\n")
+    let mut rows: Vec<[String; 4]> = std::iter::once(head).chain(peers.iter().map(member_row)).collect();
+    // The position can be a long reason, which wraps under its column.
+    let positions: Vec<String> = rows.iter_mut().map(|[.., position]| std::mem::take(position)).collect();
+    let wrap = |(columns, position): (&String, String)| wrap_after_prefix(columns, &position).trim_end().to_owned();
+    align_columns(&rows, 2).iter().zip(positions).map(wrap).collect::<Vec<_>>().join("\n")
 }
 
 fn member_row(peer: &PeerStatus) -> [String; 4] {
@@ -51,8 +45,8 @@ fn state_label(observation: &Observation) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::*;
-    use crate::types::observation::PollResult;
+    use protocol::fixtures::*;
+    use protocol::types::observation::PollResult;
 
     #[test]
     fn no_row_is_wider_than_a_terminal() {

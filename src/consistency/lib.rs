@@ -1,4 +1,4 @@
-//! Checks that the members hold the same data. This crate is outside the safety-critical core: it never touches a data
+//! Checks that the members hold the same data. This crate never touches a data
 //! directory, and the rules see only its result, a [`protocol::types::consistency::ConsistencyStatus`].
 //!
 //! - [`definitions`]: continuously compares tables, views, triggers, routines, events, accounts and grants.

@@ -5,7 +5,6 @@ use axum::http::StatusCode;
 use axum::http::header::{ORIGIN, WWW_AUTHENTICATE};
 use axum::middleware::Next;
 use axum::response::Response;
-use host::agent_api::routes::STATUS_PAGE;
 
 use super::connections::ConnectionAuth;
 use super::credentials::BasicAuthCredentials;
@@ -24,15 +23,6 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
         auth.mark_authenticated();
     }
     next.run(request).await
-}
-
-/// Middleware that rejects every route except the status page, for a connection that lacks a required client
-/// certificate. The status page still requires the password.
-pub(super) async fn allow_only_status_page(request: Request, next: Next) -> Response {
-    if request.uri().path() == STATUS_PAGE {
-        return next.run(request).await;
-    }
-    error_response(StatusCode::FORBIDDEN, format!("a client certificate is required, except for {STATUS_PAGE}"))
 }
 
 fn unauthorized_response() -> Response {

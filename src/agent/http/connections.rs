@@ -28,7 +28,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use super::auth::allow_only_status_page;
+use super::status_page_only::allow_only_status_page;
 use super::tls::{AcceptedStream, TlsOrPlaintextAcceptor};
 use super::write_timeout::WriteTimeoutStream;
 

@@ -4,7 +4,7 @@
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`server_process`],
-//!   [`disk_usage`], [`schema_fingerprint`], [`consistency`], [`capacity`], [`journal_stats`] and
+//!   [`disk_usage`], [`crash_stats`], [`unsupported_tables`], [`consistency`], [`capacity`], [`journal_stats`] and
 //!   [`arbitrator`].
 
 pub mod arbitrator;

@@ -56,6 +56,8 @@ RSpec.describe 'The release', type: :rendering do
         templates.grep(%r{\Abin/}).each do |file|
           lines = read('jobs', job, 'templates', file).lines
           expect(lines.size).to be <= 10
+          # galera-ctl finds the configuration of the member or arbitrator on its VM.
+          next if job == 'diagnose' && lines.last == %(exec /var/vcap/packages/mariadb-galera/bin/galera-ctl diagnose "$@"\n)
           expect(lines.last).to match(%r{\Aexec /var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+ --config /var/vcap/jobs/\S+\.yml})
           config = lines.last[%r{--config /var/vcap/jobs/(\S+)}, 1]
           owner, path = config.split('/', 2)

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'pathname'
 require 'open3'
 require_relative '../../ci/release.d/crates'
 
@@ -80,7 +81,12 @@ RSpec.describe 'The packages' do
       tree, status = Open3.capture2(*%W[cargo tree --locked --package #{name} --edges normal,build --prefix none], chdir: RELEASE_DIR)
       expect(status).to be_success
       built = tree.scan(%r{\(/.*/src/([\w-]+)\)}).flatten.uniq
-      expect(Release::Package.new(name).globs.grep(/\.rs\z/)).to match_array(built.map { |dir| "#{dir}/**/*.rs" })
+      globs = built.map { |dir| "#{dir}/**/*.rs" }
+      # A crate can include another crate's file with `#[path]`.
+      included = Dir.glob(globs, base: File.join(RELEASE_DIR, 'src')).flat_map do |file|
+        File.read(File.join(RELEASE_DIR, 'src', file)).scan(/^#\[path = "(.+)"\]/).map { |path,| Pathname(file).dirname.join(path).to_s }
+      end
+      expect(Release::Package.new(name).globs.grep(/\.rs\z/)).to match_array(globs + included)
     end
   end
 

@@ -59,7 +59,7 @@ RSpec.describe 'the agent API', type: :cluster do
   end
 
   it 'serves a dashboard that renders in a browser, and rejects cross-origin commands' do
-    wait('the dashboard to show Healthy') { http(0, '/page').last.then { |it| it.include?('galera: HEALTHY') && it.include?('Votes: 3 of 3') } }
+    wait('the dashboard to show Healthy') { http(0, '/page').last.then { |it| it.include?('galera: HEALTHY') && it.include?('<dd>3 of 3</dd>') } }
     wait('the dashboard to list events') { http(0, '/page').last.match?(%r{</time> <b>mysql/\d</b>}) }
     agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
     browser = ['ip', 'netns', 'exec', lab.client_namespace, 'timeout', (60 * Lab::TIMEOUT_FACTOR).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',

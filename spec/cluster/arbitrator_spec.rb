@@ -31,7 +31,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect(diagnosis['warnings'].map { |w| w['code'] }).not_to include('EvenSizedCluster', 'ArbitratorAbsent')
     expect(ctl(0, 'status').status).to eq(0)
     expect(JSON.parse(ctl(arbitrator, 'status', '--json').out)).to include('observer' => arbitrator, 'exit_code' => 0)
-    expect(ctl(arbitrator, 'restart')).to have_attributes(status: 2, text: include('not a cluster member'))
+    expect(ctl(arbitrator, 'restart')).to have_attributes(status: 2, err: include('not a cluster member'))
     expect(errand.values.map(&:status)).to eq([0, 0])
     report = observation(0)['arbitrators'].first
     expect(report['status']).to include('name' => arbitrator, 'group_name' => 'galera', 'component' => { 'is_primary' => true, 'voter_count' => 3 })

@@ -10,7 +10,7 @@ RSpec.describe 'an online schema change with pt-online-schema-change', type: :cl
 
   def guide(heading, language) = GuidePage.new('how-to/use/online-schema-changes.md').blocks(heading).select { |it| it.language == language }.map(&:code)
   def shell(command) = lab.exec(0, 'bash', '-c', "cd /var/vcap/data; PATH=/var/vcap/packages/mariadb-galera/bin:$PATH; #{command}", limit: 300)
-  def table_names = rows(2, 'SET wsrep_sync_wait = 1; SHOW TABLES FROM shop').flatten
+  def table_names = rows(2, 'SET wsrep_sync_wait = 15; SHOW TABLES FROM shop').flatten
 
   before do
     rows(0, 'USE shop; DROP TABLE IF EXISTS orders; CREATE TABLE orders (id INT PRIMARY KEY, item INT); INSERT INTO orders SELECT seq, 0 FROM seq_1_to_100000')

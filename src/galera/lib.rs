@@ -1,6 +1,6 @@
 //! Parsers for the files, status variables and logs of Galera and MariaDB. This crate does no I/O.
 //!
-//! - Basic types: [`uuid`], [`position`], [`timestamp`], [`transaction_id`], [`release_series`].
+//! - Basic types: [`uuid`], [`position`], [`timestamp`], [`transaction_id`], [`release_series`], [`node_name`].
 //! - Files: [`grastate`], [`gvwstate`].
 //! - SQL status: [`wsrep`].
 //! - The error log: [`log_markers`], [`server_errors`], [`untrusted_log_text`].
@@ -15,6 +15,7 @@ pub mod grastate;
 pub mod gvwstate;
 pub mod log_markers;
 pub mod mbstream_repair;
+pub mod node_name;
 pub mod position;
 pub mod prepare_log;
 pub mod release_series;

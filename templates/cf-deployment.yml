@@ -45,8 +45,6 @@
     release: mariadb-galera
     properties:
       port: 3306
-      # The same as shutdown_delay in scale-database-cluster.yml. Gives BOSH DNS time to stop returning this proxy.
-      drain: {delay: 30s}
   - {name: bootstrap, release: mariadb-galera}
   - {name: check-data, release: mariadb-galera}
   - {name: diagnose, release: mariadb-galera}

@@ -99,10 +99,6 @@ instance_groups:
         aliases:
         - domain: &sql_name sql.mariadb-galera.internal
     properties:
-      peers_tls:
-        ca: ((proxy_server.ca))
-        certificate: ((proxy_server.certificate))
-        private_key: ((proxy_server.private_key))
       stats:
         password: ((proxy_stats_password))
         tls:

@@ -20,7 +20,7 @@ module Chaos
     def self.one_writer?(lab)
       lab.instances_with_job('proxy').map do |proxy|
         session = Lab::Connection.new(lab, lab.address(proxy), user: 'chaos', password: PASSWORD, timeout: Workload::QUERY_TIMEOUT)
-        session.query("INSERT INTO chaos.bulk (v) VALUES ('writer')", 'SELECT @@wsrep_node_name')
+        session.query("INSERT INTO chaos.bulk (v) VALUES ('writer')", "SELECT #{Lab::MEMBER_NAME}")
       ensure
         session&.close
       end.uniq.size == 1

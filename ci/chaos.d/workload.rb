@@ -70,8 +70,11 @@ module Chaos
       @clients.values.flatten.each(&:join)
     end
 
-    # True if every member has acknowledged a write after `since`.
-    def served?(since) = @lab.members.all? { |instance| @ledger.entries.reverse_each.take_while { |e| e.at > since }.any? { |e| e.writer == writer_name(instance) } }
+    # True if every proxy, or without proxies every member, has acknowledged a write after `since`.
+    def served?(since)
+      recent = @ledger.entries.reverse_each.take_while { |e| e.at > since }.map(&:writer)
+      @lab.instances_with_job('proxy').then { |proxies| proxies.any? ? proxies : @lab.members }.all? { |instance| recent.include?(writer_name(instance)) }
+    end
 
     private
 
@@ -115,6 +118,8 @@ module Chaos
     def writer(instance, on_connect: nil)
       @numbers ||= Hash.new(0)
       with_session(instance, on_connect: on_connect) do |session|
+        # A standby would refuse the write, and reconnecting costs a TLS handshake.
+        next sleep(RECONNECT_DELAY) if @lab.members.include?(instance) && session.query('SELECT @@read_only') == [['1']]
         number = @numbers[instance] += 1
         number % 4 == 0 ? transfer(session, instance, number) : write(session, instance, number)
         sleep 0.05
@@ -141,7 +146,7 @@ module Chaos
     # other read anomalies, a violation is tolerated if the operator abandoned data.
     def check_read_your_writes(session, proxy)
       last_write = @last_write[proxy] or return
-      count, member = session.query('SET SESSION wsrep_sync_wait = 0', "SELECT COUNT(*), @@wsrep_node_name FROM #{last_write}").first
+      count, member = session.query('SET SESSION wsrep_sync_wait = 0', "SELECT COUNT(*), #{Lab::MEMBER_NAME} FROM #{last_write}").first
       violation('stale', proxy, "after a reconnect, #{member} has no row in #{last_write}") if count.to_i.zero?
       @ledger.reconnect_reads += 1
     end

@@ -23,8 +23,11 @@ class Lab
   DISK_MIB = 2048
   SOCKET = '/var/vcap/sys/run/mariadb/mysqld.sock'
   # By default, the client negotiates TLS even on a Unix socket, which takes six times the CPU time of the rest of a call.
+  # Like `galera-ctl sql`, the session reads what the member has, also if it lags or has no quorum.
   SOCKET_CLIENT = %W[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=#{SOCKET}
-                     --skip-ssl --connect-timeout=5 --batch --skip-column-names].freeze
+                     --skip-ssl --connect-timeout=5 --batch --skip-column-names --init-command=SET\ wsrep_sync_wait=0].freeze
+  # An SQL expression for the instance that runs the statement, such as `mysql/0`.
+  MEMBER_NAME = "REPLACE(@@wsrep_node_name, '-', '/')"
 
   attr_reader :name, :dir
 

@@ -79,7 +79,7 @@ class Lab
     def write_one
       @connection ||= Connection.new(@lab, @addresses.rotate!.last, **@options)
       note = "#{@id} #{@number += 1}"
-      by, = @connection.query("INSERT INTO ledger.entries VALUES ('#{note}')", 'SELECT @@wsrep_node_name').first
+      by, = @connection.query("INSERT INTO ledger.entries VALUES ('#{note}')", "SELECT #{Lab::MEMBER_NAME}").first
       @ledger << note
       @acknowledged << Acknowledged.new(now, by)
       disconnect unless @persistent

@@ -21,7 +21,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(results.values.map { |it| expect_success(it).out }).to match([/\Amysql.2 is assigned to take the backup/, /\Amysql.2 is assigned to take the backup/, /Taken: /])
     manifest = JSON.parse(File.read(File.join(stored_backups.max, 'backup.json')))
     expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'), 'table_checksums' => [include('table' => 'prices', 'rows' => 2)])
-    expect(log(0, 'mariadb/mariadb.err.log')).to match(%r{\(mysql/2\) desyncs itself})
+    expect(log(0, 'mariadb/mariadb.err.log')).to match(%r{\(mysql-2\) desyncs itself})
     wait_healthy
     expect(lab.run_errand('verify').values.map { |it| expect_success(it).out }).to match([/is assigned to verify/, /is assigned to verify/, /Verified: /])
     expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Verified +20/m)

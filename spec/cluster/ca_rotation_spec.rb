@@ -15,12 +15,12 @@ RSpec.describe 'CA rotation under load', :aggregate_failures, type: :cluster do
     { 'type' => 'replace', 'path' => "/instance_groups/name=#{job == 'proxy' ? 'proxy' : 'mysql'}/jobs/name=#{job}/properties/#{path}", 'value' => value }
   end
   trust = ->(*authorities) do
-    [%w[galera-agent tls/ca], %w[mariadb tls/replication/ca], %w[mariadb tls/server/ca], %w[proxy peers_tls/ca]]
+    [%w[galera-agent tls/ca], %w[mariadb tls/replication/ca], %w[mariadb tls/server/ca]]
       .map { |at| replace_op.(*at, authorities.map { |it| "((#{it}.certificate))" }.join("\n")) }
   end
   leaves = [%w[galera_agent_server galera-agent tls/server], %w[galera_agent_client galera-agent tls/client],
             %w[galera_replication mariadb tls/replication], %w[mariadb_server mariadb tls/server],
-            %w[proxy_server proxy peers_tls], %w[proxy_server proxy stats/tls]].flat_map do |name, job, at|
+            %w[proxy_server proxy stats/tls]].flat_map do |name, job, at|
     %w[certificate private_key].map { |part| replace_op.(job, "#{at}/#{part}", "((next_#{name}.#{part}))") }
   end
 

@@ -31,7 +31,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     rows(0, 'CREATE OR REPLACE TABLE ledger.slow (a INT PRIMARY KEY, b CHAR(20))')
     rows(0, "INSERT INTO ledger.slow SELECT seq, 'x' FROM ledger.seq_1_to_50000")
     # The new column gets the same value everywhere, but on these members the copy would take more than ten minutes.
-    hashed_bytes = "IF(FIND_IN_SET(@@wsrep_node_name, '#{instances.join(',')}'), 15000000, 1)"
+    hashed_bytes = "IF(FIND_IN_SET(@@wsrep_node_name, '#{instances.join(',').tr('/', '-')}'), 15000000, 1)"
     alter = Thread.new { lab.sql(0, "ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, #{hashed_bytes}), 512))), ALGORITHM=COPY", limit: 120) }
     wait('the copy to begin') { instances.all? { |i| lab.persistent_client(i).query('SHOW PROCESSLIST').join.include?('copy to tmp table') } }
     expect(instances.map { |i| grastate(i)['uuid'] }).to all(eq('00000000-0000-0000-0000-000000000000'))

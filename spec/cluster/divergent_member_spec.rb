@@ -14,7 +14,7 @@ RSpec.describe 'a member whose data differs', type: :cluster do
 
   def writer
     connection = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 20, connect_timeout: 20)
-    connection.query('SELECT @@wsrep_node_name').dig(0, 0)
+    connection.query("SELECT #{Lab::MEMBER_NAME}").dig(0, 0)
   rescue Lab::Connection::Lost
     nil
   ensure
@@ -39,7 +39,7 @@ RSpec.describe 'a member whose data differs', type: :cluster do
     [0, 2].each { |i| rows(i, "SET GLOBAL wsrep_reject_queries = 'NONE'") }
     wait('the other members to serve again') { [0, 2].all? { |i| health(i).first == 200 } }
     expect(writer).to eq('mysql/1')
-    wait('both proxies to report the writer') { JSON.parse(http(0, '/v1/proxies').last).map { |proxy| proxy['writer_index'] } == [1, 1] }
+    wait('mysql/1 to be the writer') { observation(1).dig('writer', 'phase') == 'open' }
     expect_success(ctl(0, 'switchover', 'mysql/0', limit: 120))
 
     # Without the difference, mysql/1 would now be the backup source, because mysql/0 is the writer.

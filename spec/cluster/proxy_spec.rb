@@ -5,7 +5,7 @@ require_relative 'support/client_load'
 RSpec.shared_context 'with probes of the proxies' do
   # Opens a new connection through the proxy. The output is the name of the member that serves it.
   def new_client(proxy, port = 3306)
-    command = ['mariadb', '--no-defaults', '-h', lab.address(proxy), '-P', port.to_s, '-u', 'client', '--password=secret', '--connect-timeout=10', '-BNe', 'SELECT @@wsrep_node_name']
+    command = ['mariadb', '--no-defaults', '-h', lab.address(proxy), '-P', port.to_s, '-u', 'client', '--password=secret', '--connect-timeout=10', '-BNe', "SELECT #{Lab::MEMBER_NAME}"]
     lab.exec('proxy/1', *command)
   end
 
@@ -21,7 +21,8 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
   ops = ClusterSpec::DEFAULT + Lab::OpsFiles.named('smoke-tests')
   drain_seconds = 10 * Lab::TIMEOUT_FACTOR
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
-  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => "#{drain_seconds}s" })
+  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => "#{drain_seconds}s",
+                                                                                          'proxy.drain.delay' => '0s' })
 
   before(:context) do
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS ledger')
@@ -92,19 +93,6 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     wait_healthy
   end
 
-  # Sends the greeting of HAProxy's peers protocol and returns the reply. Presents a proxy's certificate, so that only the
-  # sender's address can be the reason for a refusal.
-  def peer_handshake(from)
-    hello = "HAProxyS 2.1\\nproxy-0\\nproxy-1 1 1\\n"
-    File.write(lab.vm(from).path('/tmp/peer.pem'), lab.variable('proxy_server').values_at('certificate', 'private_key').join)
-    lab.exec(from, 'sh', '-c', "(printf '#{hello}'; sleep 1) | socat -t 10 - OPENSSL:#{lab.address('proxy/0')}:9210,cert=/tmp/peer.pem,verify=0").out.lines.first
-  end
-
-  it 'accepts peer connections, which share the writer, from other proxies only' do
-    expect(peer_handshake('mysql/1')).to be_nil
-    expect(peer_handshake('proxy/1')).to eq("200\n")
-  end
-
   it 'serves a password-protected statistics page' do
     user = lab.exec('proxy/0', 'sh', '-c', %q{sed -n "s/ *user '\(.*\)' insecure-password '\(.*\)'/\1:\2/p" /var/vcap/jobs/proxy/config/haproxy.cfg}).out.chomp
     page = ->(*options) { lab.exec('proxy/0', 'curl', '--silent', *options, '--insecure', "https://#{lab.address('proxy/0')}:8080/").out }
@@ -145,8 +133,9 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     during('proxy/0 restarted') { lab.restart('proxy/0') }
     expect_writer_to_stay(writer)
     during('both proxies stopped at once and restarted by monit') do
-      %w[proxy/0 proxy/1].map { |p| Thread.new { lab.exec(p, 'pkill', '-TERM', '-x', 'galera-proxy') } }.each(&:join)
-      wait('both proxies to be back') { %w[proxy/0 proxy/1].all? { |p| proxy_log(p).lines.grep(/proxy.starting/).last.include?("writer=#{writer}") && health(p) == 'ok 200' } }
+      seen = %w[proxy/0 proxy/1].to_h { |p| [p, proxy_log(p).size] }
+      seen.keys.map { |p| Thread.new { lab.exec(p, 'pkill', '-TERM', '-x', 'galera-proxy') } }.each(&:join)
+      wait('both proxies to be back') { seen.all? { |p, size| proxy_log(p)[size..].include?("from=none to=#{writer}") && health(p) == 'ok 200' } }
     end
     expect_writer_to_stay(writer)
   end
@@ -160,13 +149,6 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
       wait('galera-proxy to be back') { proxy_log('proxy/0').include?('proxy.adopted') }
     end
     expect([pid.call, stats.errors]).to eq([before, []])
-  end
-
-  it 'still accepts its peers and stays in sync with them after the adoption' do
-    expect(peer_handshake('proxy/1')).to eq("200\n")
-    expect(peer_handshake('mysql/1')).to be_nil
-    # Check only the log since the adoption: earlier there was a time without a second proxy.
-    expect(proxy_log('proxy/0').rpartition('proxy.adopted').last).not_to include('proxy.peer_down')
   end
 
   it 'switches over when the writer is drained, and does not switch back' do
@@ -191,7 +173,7 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
       members_except(cut).each { |other| lab.cut_link(cut, other) }
       wait_writer(*members_except(cut))
     end
-    expect(wsrep(cut, 'cluster_status')).to eq('non-Primary')
+    wait("#{cut} to lose quorum") { wsrep(cut, 'cluster_status') == 'non-Primary' }
     moved_to = current_writer
     during('the partition is healed') do
       lab.heal
@@ -199,18 +181,6 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
       wait_up(cut)
     end
     expect_writer_to_stay(moved_to)
-  end
-
-  it 'moves the clients of all proxies when one proxy changes the writer' do
-    writer = current_writer
-    during("only proxy/0 is partitioned from #{writer}") do
-      lab.cut_link('proxy/0', writer)
-      wait_writer(*members_except(writer))
-    end
-    expect(up?('proxy/1', writer)).to be(true)
-    expect(proxy_log('proxy/1')).to include('proxy.sessions_closed')
-    lab.heal
-    wait_up(writer)
   end
 
   it 'closes the health port first on drain, and serves existing clients for drain.timeout' do
@@ -260,7 +230,7 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
   it 'rejects clients at once while no member is healthy, and resumes automatically' do
     during('all members killed and started again') do
       crash_all
-      wait('the proxies to report no healthy member') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'no healthy member 503' } }
+      wait('the proxies to report no writer') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'no writer 503' } }
       expect(dns_healthy('proxy/0', 'proxy').status).to eq(1)
       # Clients are held in the backend, so a rejected one must not get there. Column 7 is the total number of sessions.
       backend_sessions = -> { Integer(haproxy('proxy/0', 'show stat').lines.grep(/\Amariadb,BACKEND,/).first.split(',')[7]) }
@@ -297,7 +267,7 @@ RSpec.describe 'a proxy that reaches the members by IP address', type: :cluster 
       haproxy('proxy/0', 'show stat').lines.grep(/\A(members|readers),mysql-0,/).all?(/,UP,|another instance answers/)
     end
     expect([3306, 3307, 3308].map { |port| new_client('proxy/0', port).out }).to all(eq(''))
-    expect([health('proxy/0'), dns_healthy('proxy/0', 'proxy').status]).to eq(['no healthy member 503', 1])
+    wait('the health checks to fail') { [health('proxy/0'), dns_healthy('proxy/0', 'proxy').status] == ['no writer 503', 1] }
 
     lab.restart('proxy/0', skip_drain: true)
     expect(new_client('proxy/0').out).to eq('')

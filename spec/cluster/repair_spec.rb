@@ -49,7 +49,7 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     wait_detail('mysql/2', %r{mysql/0 cannot be the source of the repair})
     lab.monit(0, 'start', 'galera-agent')
     wait_healthy
-    expect(log(2, 'mariadb/mariadb.err.log').scan(/requested state transfer from '(.*?)'/).last).to eq(['mysql/0'])
+    expect(log(2, 'mariadb/mariadb.err.log').scan(/requested state transfer from '(.*?)'/).last).to eq(['mysql-0'])
     wait_status_healthy
   end
 

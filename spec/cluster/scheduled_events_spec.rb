@@ -12,8 +12,8 @@ RSpec.describe 'scheduled events', type: :cluster do
   def recorded(name) = lab.sql(1, "SELECT enabled FROM mariadb_galera.scheduled_events WHERE name = '#{name}'").out.strip
 
   # Waits for four more runs, and expects that no occurrence has ever run twice.
-  def expect_single_runs
-    runs = -> { rows(1, 'SELECT slot, node FROM shop.runs') }
+  def expect_single_runs(members = lab.members)
+    runs = -> { rows(members.last, 'SELECT slot, node FROM shop.runs') }
     before = runs.call.size
     wait('the event to run') { runs.call.size >= before + 4 }
     nodes_by_slot = runs.call.group_by { |slot, _| Integer(slot) }.transform_values { |slot_runs| slot_runs.map(&:last) }
@@ -26,14 +26,14 @@ RSpec.describe 'scheduled events', type: :cluster do
     rows(0, <<~SQL)
       CREATE DATABASE shop; CREATE TABLE shop.runs (id SERIAL PRIMARY KEY, slot BIGINT, node TEXT); CREATE USER app; GRANT ALL ON shop.* TO app;
       CREATE DEFINER = app EVENT shop.tick ON SCHEDULE EVERY 2 SECOND STARTS '2020-01-01'
-        DO INSERT INTO shop.runs (slot, node) VALUES (UNIX_TIMESTAMP() DIV 2, @@wsrep_node_name);
+        DO INSERT INTO shop.runs (slot, node) VALUES (UNIX_TIMESTAMP() DIV 2, #{Lab::MEMBER_NAME});
       CREATE EVENT shop.paused ON SCHEDULE EVERY 1 DAY DO DO 1
     SQL
     rows(1, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM shop.runs; ALTER EVENT shop.paused DISABLE')
     expect_single_runs
   end
 
-  it 'keeps running an event after its owner loses its disk, and keeps a disabled event disabled' do
+  it 'keeps running an event after the member that runs it loses its disk, and keeps a disabled event disabled' do
     definition = 'SELECT definer, modified, sql_mode, character_set_client, collation_connection FROM mysql.event ORDER BY name'
     original = rows(0, definition)
     lab.recreate(enabled_on('tick').first, lose_disk: true)
@@ -43,36 +43,31 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect(lab.members.map { |i| rows(i, definition) }).to all(eq(original))
   end
 
-  it 'does not run an event twice after an SST from its owner' do
-    # A desynced member cannot donate, so the donor is the owner.
-    rows(0, 'ALTER DEFINER = app EVENT shop.tick ENABLE')
-    rows(1, 'SET GLOBAL wsrep_desync = ON')
-    lab.recreate(2, lose_disk: true)
-    rows(1, 'SET GLOBAL wsrep_desync = OFF')
+  it 'does not run an event twice after an SST from the member that runs it' do
+    runner = enabled_on('tick').first
+    desynced, joiner = lab.members - [runner]
+    # A desynced member cannot donate.
+    rows(desynced, 'SET GLOBAL wsrep_desync = ON')
+    lab.recreate(joiner, lose_disk: true)
+    rows(desynced, 'SET GLOBAL wsrep_desync = OFF')
     wait_healthy
     expect_single_runs
-    expect(enabled_on('tick')).to eq(['mysql/0'])
+    expect(enabled_on('tick')).to eq([runner])
   end
 
-  it 'keeps running an event that was altered on another member, and moves it away from a partitioned owner' do
-    rows(0, 'ALTER DEFINER = app EVENT shop.tick ENABLE')
-    wait('mysql/0 to own the event') { value(2, "SELECT owner FROM mariadb_galera.scheduled_events WHERE name = 'tick'") == 'mysql/0' }
-    rows(2, "ALTER DEFINER = app EVENT shop.tick COMMENT 'altered'")
+  it 'keeps running an event that was altered on another member, and moves it away from a partitioned member' do
+    runner = enabled_on('tick').first
+    rows((lab.members - [runner]).first, "ALTER DEFINER = app EVENT shop.tick COMMENT 'altered'")
     expect_single_runs
-    isolate_and_wait(0)
-    expect_single_runs
+    isolate_and_wait(runner)
+    expect_single_runs(lab.members - [runner])
     lab.heal
     wait_healthy
-    wait('the scheduler to resume') { value(0, 'SELECT @@event_scheduler') == 'ON' }
-    expect(enabled_on('tick')).to eq(['mysql/1']).or eq(['mysql/2'])
-
-    rows(0, 'SET GLOBAL event_scheduler = OFF')
-    expect_single_runs
-    expect(value(0, 'SELECT @@event_scheduler')).to eq('OFF')
-    rows(0, 'SET GLOBAL event_scheduler = ON')
+    wait('the returning member to disable the event') { enabled_on('tick').then { |members| members.one? && members != [runner] } }
+    expect(value(runner, 'SELECT @@event_scheduler')).to eq('OFF')
   end
 
-  it 'resumes an event after a restore from a member that did not own it' do
+  it 'resumes an event after a restore from a member that did not run it' do
     other = (lab.members - enabled_on('tick')).first
     name = take_backup(other)
     expect(expect_success(backup(other, *command_from_plan(backup(other, 'restore', name)))).text).not_to include('disabled in the restored data')

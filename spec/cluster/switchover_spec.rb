@@ -1,30 +1,20 @@
 # frozen_string_literal: true
 
 require_relative 'support/client_load'
+require_relative 'support/writer_helpers'
 
 RSpec.describe 'planned switchover', type: :cluster do
+  include WriterHelpers
   ops = ClusterSpec::MINIMAL_WITH_PROXY
   ClusterSpec.with_lab(self, 'switch', rebuild_on_failure: false, ops: ops,
                                       properties: ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.drain.grace' => '60s', 'proxy.healthcheck.timeout' => '10s'))
   before(:context) { rows(0, Lab::LedgerWriter::CREATE_TABLE) }
 
-  def proxies = %w[proxy/0 proxy/1]
-  def connect(proxy) = Lab::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', timeout: 20, connect_timeout: 20)
-  def writers = proxies.map { |p| connect(p).then { |c| c.query('SELECT @@wsrep_node_name').dig(0, 0).tap { c.close } } }.uniq
-  def proxy_reports(member) = wait("the agent of #{member}") { http(member, '/v1/proxies').then { |status, body| JSON.parse(body) if status == 200 } }
-  def wait_draining(member, draining) = wait("the proxies to report draining=#{draining} for #{member}") { proxy_reports(member).map { |p| p['is_draining_member'] } == [draining, draining] }
+  def writers = proxies.map { |proxy| served_by(proxy) }.uniq
+  def wait_draining(member, draining) = wait("#{member} to report draining=#{draining}") { writer_status(member).dig('candidacy', 'is_draining') == draining }
+  def wait_handover(member) = wait("#{member} to begin its handover") { writer_status(member)['successor'] }
   def status_and_text(result) = [result.status, result.to_s.split.join(' ')]
   def run_ctl(member, *args) = status_and_text(ctl(member, *args, limit: 200))
-
-  # Returns the writer once both proxies and all given members agree on it.
-  def current_writer(members = lab.members)
-    wait('proxies and members to agree on one writer') do
-      name, *others = writers
-      name if others.empty? && members.all? { |m| proxy_reports(m).map { |p| "mysql/#{p['writer_index']}" } == [name, name] }
-    rescue Lab::Connection::Lost
-      nil
-    end
-  end
 
   # Expects no errors for a client on each proxy that reconnects for every write. A persistent client is disconnected at most once
   # per switchover.
@@ -42,24 +32,22 @@ RSpec.describe 'planned switchover', type: :cluster do
     clients&.each(&:stop)
   end
 
-  # Keeps a transaction open until the switchover in the block has closed an idle session, then commits it.
+  # Keeps a transaction open until the switchover in the block waits for it, then commits it.
   def with_open_transaction(&block)
-    from, open, idle = current_writer, connect('proxy/1'), connect('proxy/1')
-    note, id = SecureRandom.hex(4), idle.query('SELECT CONNECTION_ID()').dig(0, 0)
+    from, open, note = current_writer, connect('proxy/1'), SecureRandom.hex(4)
     open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('#{note}')")
     move = Thread.new(&block)
-    wait('the idle session to be closed') { !move.alive? || lab.persistent_client(from).query("SELECT ID FROM information_schema.PROCESSLIST WHERE ID = #{id}").empty? }
-    expect(writers).not_to include(from)
+    wait_handover(from)
+    expect(writers).to eq([from])
     open.query('COMMIT')
     ledger << note
   ensure
     move&.join
-    [open, idle].compact.each(&:close)
   end
 
   it 'switches to a named member and lets an open transaction finish' do
     without_errors('switchover') do
-      with_open_transaction { expect(run_ctl(1, *%w[switchover mysql/2])).to match([0, /All sessions have ended. The writer is mysql.2/]) }
+      with_open_transaction { expect(run_ctl(1, *%w[switchover mysql/2])).to match([0, /The writer is mysql.2/]) }
     end
     expect(writers).to eq(['mysql/2'])
     wait('status to show the new writer') { ctl(0, 'status').text.match?(%r{mysql/0 \S+ z1 standby .* mysql/2 \S+ z3 writer }) }
@@ -69,31 +57,18 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'switches while no client is connecting, and kills a transaction that exceeds --wait' do
     from, open = current_writer, connect('proxy/0')
     open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('too long')")
-    expect(run_ctl(0, *%w[switchover --wait 1s])).to match([0, /still active: 1/])
+    expect(run_ctl(0, *%w[switchover --wait 1s])).to match([0, /The writer is/])
     expect { wait('the session to be killed') { open.query('SELECT 1').empty? } }.to raise_error(Lab::Connection::Lost)
     expect(writers).not_to include(from)
   end
 
-  # MariaDB sometimes loses a KILL that races with a commit. The session then keeps writing, and a schema change waits for its
-  # lock.
-  it 'counts a session as ended only once it is gone, not when it was sent KILL' do
-    idle = connect(0)
-    id = Integer(idle.query('SELECT CONNECTION_ID()').dig(0, 0))
-    listed = ->(max_id) { JSON.parse(http(0, '/v1/close-sessions', method: 'POST', body: { max_session_id: max_id }).last).include?(id) }
-    wait('the session to be idle') { value(0, "SELECT COMMAND FROM information_schema.PROCESSLIST WHERE ID = #{id}") == 'Sleep' }
-    expect(listed.call(id)).to be(true)
-    wait('the session to be gone') { !listed.call(0) }
-  ensure
-    idle&.close
-  end
-
   it 'keeps serving while all members are draining, and draining expires automatically' do
-    # Renew the request as a switchover does, because it expires after ten seconds.
-    wait('the proxies to drain all members') do
-      lab.members.each { |m| http(m, '/v1/drain-clients', method: 'POST', body: { draining: true }) }
-      lab.members.all? { |m| proxy_reports(m).map { |p| p['is_draining_member'] } == [true, true] }
+    writer = current_writer
+    [*(lab.members - [writer]), writer].each do |member|
+      http(member, '/v1/drain-clients', method: 'POST', body: { draining: true, operation_id: SecureRandom.uuid, grace_ms: 0 })
+      wait_draining(member, true)
     end
-    expect(writers.size).to eq(1)
+    expect(writers).to eq([writer])
     lab.members.each { |m| wait_draining(m, false) }
   end
 
@@ -123,7 +98,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   end
 
   it 'has galera-ctl on the PATH with completions, and explains a wrong VM, user or job' do
-    expect(lab.exec(1, 'galera-ctl', 'sql', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out).to end_with("mysql/1\tledger\n")
+    expect(lab.exec(1, 'galera-ctl', 'sql', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out).to end_with("mysql-1\tledger\n")
     expect(lab.exec(0, 'bash', '-lc', 'complete -p galera-ctl').out).to include('_galera')
     expect(lab.exec(0, 'sh', '-lc', 'true').err).to eq('')
     expect(status_and_text(lab.exec('proxy/0', 'galera-ctl', 'status'))).to match([2, /not a cluster member.*bosh ssh/])
@@ -143,18 +118,18 @@ RSpec.describe 'planned switchover', type: :cluster do
   def server_processes = lab.members.map { |m| wait("the agent of #{m}") { observation(m)['process'] }.values_at('pid', 'start_ticks') }
 
   it 'aborts a rolling restart when a member becomes unhealthy while clients are drained' do
-    before, first = server_processes, (lab.members - [current_writer]).first
-    open = connect(first).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
-    restart = Thread.new { run_ctl(0, 'restart') }
-    wait('the restart to fence the first member') { supervisor(first)['fence'] || (raise "the restart ended early: #{restart.value}" unless restart.alive?) }
-    wait_draining(first, true)
+    before, first = server_processes, current_writer
+    open = connect(first).tap { |c| c.query('BEGIN', "INSERT INTO ledger.entries VALUES ('never committed')") }
+    restart = Thread.new { run_ctl(0, 'restart', first) }
+    wait_handover(first)
     expect(run_ctl(1, 'restart')).to match([3, /is fenced by galera-ctl on mysql.0/])
-    rows(2, 'SET GLOBAL wsrep_desync = ON')
+    other = (lab.members - [first]).last
+    rows(other, 'SET GLOBAL wsrep_desync = ON')
     open.close
-    expect(restart.value).to match([1, /aborted at #{first} .*mysql.2 cannot serve clients/])
+    expect(restart.value).to match([1, /aborted at #{first}.*#{other} cannot serve clients/])
     expect(server_processes).to eq(before)
   ensure
-    lab.sql(2, 'SET GLOBAL wsrep_desync = OFF')
+    lab.members.each { |member| lab.sql(member, 'SET GLOBAL wsrep_desync = OFF') }
     wait_healthy
   end
 
@@ -172,14 +147,14 @@ RSpec.describe 'planned switchover', type: :cluster do
     # The clients queue up while HAProxy is suspended, so that it accepts them all at once.
     queued = "until ss -Hltn 'sport = :3306' | awk '{ n += $2 } END { exit n < 12 }'; do sleep 0.02; done"
     at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; #{queued}; pkill -CONT -x haproxy; wait"
-    expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql/2' => 72)
+    expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql-2' => 72)
   end
 
   it 'ignores an unauthenticated proxy' do
     proxies.each { |p| lab.exec(p, 'pkill', '-STOP', '-x', 'haproxy') }
-    wait('the proxy reports to expire') { proxy_reports(0).empty? }
-    lab.exec(1, 'curl', '-H', 'X-Galera-Proxy: proxy-0,1,1', '-H', 'X-Galera-Proxy-Key: guessed', "http://#{lab.address(0)}:9200/")
-    expect(proxy_reports(0)).to eq([])
+    wait('the contact with the proxies to expire') { writer_status(0)['proxy_contact'].end_with?('lost') }
+    request = lab.exec(1, 'curl', '-sw', ' %{http_code}', '-H', 'X-Galera-Proxy-Key: guessed', "http://#{lab.address(0)}:9200/v1/writer?reaches_sql=true")
+    expect([request.out, writer_status(0)['proxy_contact']]).to match([/ 401\z/, /lost\z/])
   ensure
     proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
     lab.members.each { |m| wait_draining(m, false) }
@@ -189,10 +164,10 @@ RSpec.describe 'planned switchover', type: :cluster do
     it "returns to a single writer when #{victim} is killed during a switchover" do
       from = current_writer
       # The open transaction keeps the switchover from finishing.
-      open = connect(from).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+      open = connect(from).tap { |c| c.query('BEGIN', "INSERT INTO ledger.entries VALUES ('#{victim.size}')") }
       with_clients("#{victim} killed") do
         move = Thread.new { run_ctl(from, 'switchover') }
-        wait('the switchover to start') { proxy_reports(from).any? { |p| p['is_draining_member'] } }
+        wait_handover(from)
         expect(lab.exec(on || from, 'pkill', '-KILL', '-x', programs)).to be_ok
         open.close
         move.join
@@ -214,7 +189,7 @@ RSpec.describe 'planned switchover', type: :cluster do
     drained = current_writer(running)
     (running - [drained]).each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out of rotation/]) }
     with_clients('drain while the other member is out of rotation') { lab.stop(drained) }
-    expect(log(drained, 'mariadb/drain.log')).to match(/All sessions have ended|Sessions still active/)
+    expect(log(drained, 'mariadb/drain.log')).to include('The writer is')
     expect_nothing_lost(running - [drained])
     # The last member is alone, so a restarted agent must not wait for its peers before it reports healthy.
     last, = running - [drained]

@@ -45,7 +45,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   end
 
   it 'is scraped with the example Prometheus configuration, which finds the writer and the expiring certificate' do
-    writer = admin_sql('SELECT @@wsrep_node_name').out.strip
+    writer = admin_sql("SELECT #{Lab::MEMBER_NAME}").out.strip
     client = variable('galera_agent_client')
     credentials = { 'ca.pem' => client['ca'], 'client.pem' => client['certificate'], 'client.key' => client['private_key'],
                     'agent-password' => "#{variable('galera_agent_password')}\n", 'proxy-password' => "#{variable('proxy_stats_password')}\n" }
@@ -94,13 +94,6 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     expect(browse(proxy).first).to eq(401)
   end
 
-  it 'connects the proxies to each other with TLS, and refuses a peer without a certificate' do
-    peers = -> { lab.exec('proxy/0', 'socat', '-', '/var/vcap/sys/run/proxy/haproxy.sock', stdin: "show peers\n").out }
-    wait('the proxies to connect') { peers.call.match?(/id=proxy-1\(remote.*last_status=ESTA/) }
-    handshake = lab.exec('proxy/1', 'sh', '-c', "openssl s_client -ign_eof -connect #{lab.address('proxy/0')}:9210").to_s
-    expect(handshake).to include(variable('proxy_server')['certificate'], 'certificate required')
-  end
-
   it 'marks a member down when its VM loses power, without waiting for healthcheck.timeout on the reused connection' do
     wait_sst_flushed
     haproxy_log = Lab::LogTail.new(lab.vm('proxy/0'), 'proxy/haproxy.log')
@@ -140,7 +133,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   end
 
   it 'keeps private keys in files of mode 0600' do
-    files = { 'mysql/0' => '{galera-agent,mariadb}/config/tls/*.key', 'proxy/0' => 'proxy/config/tls/{client,stats,peers}.pem' }
+    files = { 'mysql/0' => '{galera-agent,mariadb}/config/tls/*.key', 'proxy/0' => 'proxy/config/tls/{client,stats}.pem' }
     modes = files.flat_map { |instance, glob| lab.exec(instance, 'bash', '-c', "stat -L -c '%a' /var/vcap/jobs/#{glob}").text.split }
     expect(modes.uniq).to eq(['600'])
   end

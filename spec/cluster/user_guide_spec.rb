@@ -26,7 +26,7 @@ RSpec.describe 'the user guide', type: :cluster do
   def login(password) = lab.exec(0, 'mariadb', '--no-defaults', '--ssl', '-h', 'sql.mariadb-galera.internal', '-u', 'app', "-p#{password}", '-e', 'DO 1')
 
   it 'deploys a first cluster and connects to it with a verified certificate' do
-    reader.follow('tutorials/first-cluster.md', samples: [/HEALTHY/, %r{mysql/0}, /keyboard.*monitor/m])
+    reader.follow('tutorials/first-cluster.md', samples: [/HEALTHY/, /mysql-0/, /keyboard.*monitor/m])
     wait_peers_known
   end
 

@@ -1,9 +1,11 @@
 # frozen_string_literal: true
 
 require_relative 'support/client_load'
+require_relative 'support/writer_helpers'
 
 RSpec.describe 'a change of the writer while members lag', type: :cluster do
-  properties = ClusterSpec::CLIENT_PROPERTIES.merge('proxy.healthcheck.timeout' => '10s', 'mariadb.network_profile' => 'wan')
+  include WriterHelpers
+  properties = ClusterSpec::CLIENT_PROPERTIES.merge('proxy.drain.delay' => '0s', 'proxy.healthcheck.timeout' => '10s', 'mariadb.network_profile' => 'wan')
   ClusterSpec.with_lab(self, 'catchup', ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
 
   let(:locks) { Hash.new { |all, member| all[member] = Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT) } }
@@ -12,30 +14,24 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
   before do
     write(0, "before #{note}")
     expect_nothing_lost
-    wait('the proxy to serve') { read_note }
-    wait('all members to pass their health checks') { lab.members.all? { |i| proxy_reports(i).map { |p| p['is_draining_member'] } == [false, false] } }
-    @writer = wait('the proxies to report one writer') { read_note&.first.then { |name| name if name && proxy_reports(name).all? { |p| name == "mysql/#{p['writer_index']}" } } }
+    @writer = current_writer
   end
   after { locks.each_value(&:close) }
 
   attr_reader :writer
 
   def others = lab.members - [writer]
-  def proxy_reports(member) = JSON.parse(http(member, '/v1/proxies').last)
-  def connect = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 30, connect_timeout: 30)
 
   # Returns the member that serves a new client, and how often it has the note. Returns nil if the client is not served.
   def read_note
-    connection = connect
-    connection.query("SELECT @@wsrep_node_name, COUNT(*) FROM ledger.entries WHERE note = '#{note}'").first
+    connection = connect('proxy/0')
+    connection.query("SELECT #{Lab::MEMBER_NAME}, COUNT(*) FROM ledger.entries WHERE note = '#{note}'").first
   rescue Lab::Connection::Lost
     nil
   ensure
     connection&.close
   end
 
-  # A stopped galera-proxy keeps the writer, as it does while no member passes the catch-up check.
-  def signal_proxies(signal) = %w[proxy/0 proxy/1].each { |proxy| lab.exec(proxy, 'pkill', "-#{signal}", '-x', 'galera-proxy') }
   def drain_log(from = 0) = log(writer, 'mariadb/drain.log')[from..]
 
   # Commits the note while a read lock keeps the other members from applying it. They still pass their health checks.
@@ -45,7 +41,7 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
   end
 
   it 'keeps the clients on a writer that BOSH drains until a successor has caught up' do
-    session = connect
+    session = connect('proxy/0')
     commit_on_writer_only
     stop = Thread.new { lab.agent(writer).drain }
     wait('drain to report its wait') { log(writer, 'mariadb/drain.log').match?(/Waiting for \S+ to catch up with #{writer}/) }
@@ -59,28 +55,25 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     session&.close
   end
 
-  it 'waits again if the other members fall behind before the proxies have switched' do
-    seen = drain_log.size
-    signal_proxies('STOP')
+  it 'opens the old writer again if the other members fall behind during the handover' do
+    term, session = writer_status(writer)['term'], connect('proxy/0')
+    session.query('BEGIN', "INSERT INTO ledger.entries VALUES ('open #{note}')")
     stop = Thread.new { lab.agent(writer).drain }
-    wait('the switchover to begin') { drain_log(seen).include?('Draining clients') }
+    wait('the handover to begin') { writer_status(writer)['successor'] }
     commit_on_writer_only
-    wait('drain to wait again, or to end', 60) { !stop.alive? || drain_log(seen).match?(/Could not drain clients.*Waiting for \S+ to catch up/m) }
-    expect(lab.mariadbd(writer)).not_to be_nil
-    signal_proxies('CONT')
+    session.query('COMMIT')
+    wait('the old writer to open again') { writer_status(writer).then { |status| status['phase'] == 'open' && status['term'] > term } }
+    expect(wait('the proxy to serve') { read_note }).to eq([writer, '1'])
     locks.each_value(&:close)
     stop.join
     expect(wait('a new writer') { read_note }).to match([satisfy { |member| others.include?(member) }, '1'])
     lab.start(writer)
     wait_healthy
-  ensure
-    signal_proxies('CONT')
   end
 
   it 'waits for a successor although the writer stalls when the drain begins' do
     seen = drain_log.size
     commit_on_writer_only
-    signal_proxies('STOP')
     lab.kill(writer, 'STOP')
     stop = Thread.new { lab.agent(writer).drain }
     wait('the drain to begin') { drain_log(seen).include?('started:') }
@@ -89,17 +82,14 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     lab.kill(writer, 'CONT')
     wait('drain to report its wait, or to end') { !stop.alive? || drain_log(seen).include?('to catch up') }
     expect(drain_log(seen)).to match(/Waiting for \S+ to catch up with #{writer}/)
-    signal_proxies('CONT')
     locks.each_value(&:close)
     stop.join
     lab.start(writer)
     wait_healthy
-  ensure
-    signal_proxies('CONT')
   end
 
   it 'releases the connection of an idle client whose session was killed' do
-    session = connect
+    session = connect('proxy/0')
     rows(writer, "KILL #{session.query('SELECT CONNECTION_ID()').dig(0, 0)}")
     wait('HAProxy to close its socket') { !lab.exec('proxy/0', 'ss', '-Htnp', 'sport = :3306').out.include?('haproxy') }
   ensure
@@ -125,10 +115,10 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
   it 'holds clients after a crash, and sends them to the member that catches up first' do
     commit_on_writer_only
     lab.monit(writer, 'unmonitor', 'mariadb')
-    seen = log('proxy/0', 'proxy/galera-proxy.log').size
+    seen = log(others.last, 'galera-agent/galera-agent.log').size
     lab.kill(writer)
     reader = Thread.new { wait('a new writer') { read_note } }
-    wait('the proxy to report its wait') { !reader.alive? || log('proxy/0', 'proxy/galera-proxy.log')[seen..].match?(/catch_up_pending.*#{others.last}.*behind/) }
+    wait('the member to report its lag') { !reader.alive? || log(others.last, 'galera-agent/galera-agent.log')[seen..].match?(/writer.step_failed.*not applied all commits/) }
     locks[others.last].close
     expect(reader.value).to eq([others.last, '1'])
     locks.each_value(&:close)

@@ -22,8 +22,7 @@ RSpec.describe 'Alert rules' do
                'mysql_global_status_threads_connected' => 10, 'mysql_global_variables_max_connections' => 100, 'peer_voting{peer="arbitrator/0"}' => 1,
                **(members - [member]).to_h { |peer| [%(peer_reachable{peer="#{peer}",port="agent"}), 1] } }]
   end
-  servers = ->(up) { members.to_h { |member| [%(proxy_server_up{server="#{member}"}), up] } }
-  healthy.update(proxies.to_h { |proxy| [proxy, { 'proxy_connections' => 5, 'proxy_max_connections' => 45, **servers[1] }] })
+  healthy.update(proxies.to_h { |proxy| [proxy, { 'proxy_connections' => 5, 'proxy_max_connections' => 45, 'proxy_healthy' => 1 }] })
   healthy['arbitrator/0'] = { 'arbitrator_voting' => 1 }
 
   # A change is [instances, { series => new value }]. With :gone instead, the instances export nothing more.
@@ -32,7 +31,7 @@ RSpec.describe 'Alert rules' do
   warning = ->(code) { [members, { %(warning{code="#{code}"}) => 1 }] }
   vm_lost = ->(member) { [[members - [member], { %(peer_reachable{peer="#{member}",port="agent"}) => 0 }], [member, :gone]] }
   hovering_latency = { 'disk_sync_seconds' => "#{'2.1 1.9 ' * 35}1.9" }
-  no_servers = [proxies, servers[0]]
+  no_servers = [proxies, { 'proxy_healthy' => 0 }]
   no_archiver = ['mysql/2', { 'backup_binlog_archive_behind' => 1 }]
   # These members' backup job exports `values` until it is stopped in minute 68, when the alerts for them are already firing.
   job_stops = lambda do |instances, values|
@@ -47,6 +46,7 @@ RSpec.describe 'Alert rules' do
     'lost quorum' => [[['mysql/0', unhealthy['non-primary']], ['mysql/1', unhealthy['stopped']], diagnosis['MinorityOnly'], *vm_lost['mysql/2'], no_servers,
                        ['arbitrator/0', { 'arbitrator_voting' => 0 }], [members, { 'peer_voting{peer="arbitrator/0"}' => 0 }],
                        ['mysql/0', { 'backup_verified' => 1 }]], ['GaleraClusterDown']],
+    'no writer' => [[[members, { 'has_writer' => 0 }], no_servers], ['GaleraClusterDown']],
     'a split brain' => [[diagnosis['SplitBrain']], ['GaleraSplitBrain']],
     'a lock that stalls writes' => [[diagnosis['PrimaryWritesStalled']], ['GaleraWritesStalled']],
     'a full disk that stalls writes' => [[diagnosis['PrimaryWritesStalled'], ['mysql/1', { 'disk_fault' => 1, 'disk_free_bytes' => 0, **unhealthy['disk-fault'] }]], ['GaleraDiskFailing mysql/1']],

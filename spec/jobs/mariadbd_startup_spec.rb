@@ -26,7 +26,7 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
     render_job('mariadb', properties: properties, links: single_node, index: 0).each do |file, text|
       path = File.join(@directory, 'jobs/mariadb', file)
       FileUtils.mkdir_p(File.dirname(path))
-      File.write(path, with_paths(text))
+      File.write(path, with_paths(text), perm: file.start_with?('bin/') ? 0o755 : 0o644)
     end
     %w[store/mariadb data/mariadb/tmp sys/run/mariadb sys/log/mariadb].each { |d| FileUtils.mkdir_p(File.join(@directory, d)) }
     FileUtils.chown_R('vcap', 'vcap', @directory)
@@ -73,7 +73,7 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
 
   it 'accepts every option and reaches Synced with default properties' do
     result, log = bootstrap_and_query(small, status_query)
-    expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'WSREP_CLUSTER_STATUS' => 'Primary', 'WSREP_NODE_NAME' => 'mysql/0',
+    expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'WSREP_CLUSTER_STATUS' => 'Primary', 'WSREP_NODE_NAME' => 'mysql-0',
                               'INNODB_FLUSH_LOG_AT_TRX_COMMIT' => '1', 'LOG_BIN' => 'OFF', 'HAVE_SSL' => 'DISABLED'), log
     expect(result['WSREP_PROVIDER_OPTIONS']).to include('gcache.size = 8M', 'pc.recovery = true', 'pc.weight = 1', 'pc.ignore_sb = false')
     expect(log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)).to eq([])

@@ -107,9 +107,9 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   describe 'members' do
     it 'find their own instance by ID, not by address or index' do
       same_address = members.map { |m| m.merge('address' => '10.0.0.9') }
-      expect(mysqld(links: links_with(same_address), index: 2)).to include('wsrep_node_name' => 'mysql/2', 'wsrep_node_address' => '10.0.0.9:4567')
+      expect(mysqld(links: links_with(same_address), index: 2)).to include('wsrep_node_name' => 'mysql-2', 'wsrep_node_address' => '10.0.0.9:4567')
       reindexed = members.each { |m| m['index'] += 7 }
-      expect(mysqld(links: links_with(reindexed), index: 2)['wsrep_node_name']).to eq('mysql/9')
+      expect(mysqld(links: links_with(reindexed), index: 2)['wsrep_node_name']).to eq('mysql-9')
     end
 
     it 'fail to render if the link does not list them, naming the instance' do
@@ -136,7 +136,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     member = JSON.parse(render('mariadb', 'config/member.yml'))
     expect(mysqld).to include('log_error' => member['mariadb']['error_log'], 'socket' => member['mariadb']['socket'], 'datadir' => member['mariadb']['data_dir'],
                               'tmpdir' => member['paths']['tmp_dir'], 'secure_file_priv' => member['paths']['tmp_dir'], 'pid_file' => "#{member['paths']['run_dir']}/mariadbd.pid",
-                              'wsrep_sst_auth' => "#{member['mariadb']['admin_user']}:", 'wsrep_node_name' => member['instance'])
+                              'wsrep_sst_auth' => "#{member['mariadb']['admin_user']}:", 'wsrep_node_name' => member['instance'].tr('/', '-'))
     expect(mysqld).not_to include('user')
     expect(parse_my_cnf(my_cnf, 'client')).to eq('port' => '3306', 'socket' => member['mariadb']['socket'])
   end

@@ -28,7 +28,7 @@ RSpec.describe 'properties', type: :rendering do
   }
   values.update('removed_users' => ['old'], 'databases' => ['shop'], 'tables' => ['shop.orders'], 'audit_log.events' => ['CONNECT'], 'audit_log.excluded_users' => ['bot'])
   durations = %w[connect_timeout idle_timeout healthcheck.interval healthcheck.timeout startup_delay drain.delay drain.timeout]
-  values.update(durations.to_h { |name| [name, '77s'] }, 'inactive_port' => 3307, 'reader_port' => 3308, 'max_connections' => 77, 'log_level' => 'info', 'peers_from' => ['10.9.0.0/16'])
+  values.update(durations.to_h { |name| [name, '77s'] }, 'inactive_port' => 3307, 'reader_port' => 3308, 'max_connections' => 77, 'log_level' => 'info')
   # Properties that are only exposed through the link.
   link_only = { 'galera-agent' => %w[tls.server_name endpoint_username endpoint_password endpoint_tls.enabled endpoint_tls.ca endpoint_tls.server_name] }
 

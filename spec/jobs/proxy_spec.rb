@@ -28,10 +28,8 @@ RSpec.describe 'job proxy', type: :rendering do
     render_job('proxy', properties: properties, **{ index: 0 }, **options).each do |file, text|
       path = File.join(directory, 'jobs/proxy', file)
       FileUtils.mkdir_p(File.dirname(path))
-      File.write(path, text.gsub('/var/vcap/jobs', "#{directory}/jobs").gsub('/var/vcap/data/proxy', directory).gsub('/var/vcap/sys/run/proxy', directory))
+      File.write(path, text.gsub('/var/vcap/jobs', "#{directory}/jobs").gsub('/var/vcap/sys/run/proxy', directory))
     end
-    File.write(File.join(directory, 'writer.map'), "1 0\n")
-    File.write(File.join(directory, 'proxies.lst'), "10.0.0.20\n10.0.0.21\n")
     File.join(directory, 'jobs/proxy/config/haproxy.cfg')
   end
 
@@ -50,10 +48,10 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   it 'renders files that match the golden files, with default properties and with all features enabled' do
-    all = { 'port' => 3316, 'inactive_port' => 3307, 'reader_port' => 3308, 'health_port' => 9209, 'peers_port' => 9211, 'max_connections' => 500, 'connect_timeout' => '2s', 'idle_timeout' => '8h',
+    all = { 'port' => 3316, 'inactive_port' => 3307, 'reader_port' => 3308, 'health_port' => 9209, 'max_connections' => 500, 'connect_timeout' => '2s', 'idle_timeout' => '8h',
             'stats' => { 'port' => 8081, 'username' => 'me', 'password' => 'p', 'tls' => pem.slice('certificate', 'private_key') },
             'healthcheck' => { 'interval' => '2s', 'timeout' => '3s', 'fall' => 5, 'rise' => 4 }, 'drain' => { 'delay' => '20s', 'timeout' => '1m' },
-            'startup_delay' => '20s', 'log_level' => 'info', 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }
+            'startup_delay' => '20s', 'log_level' => 'info' }
     expect_golden(haproxy, 'haproxy.cfg')
     expect_golden(JSON.pretty_generate(galera_proxy) + "\n", 'galera-proxy.json')
     expect_golden(haproxy(all, links: links(agent: agent_tls)), 'haproxy-everything.cfg')
@@ -62,33 +60,32 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'renders configurations that HAProxy accepts' do
     with_dns = links.tap { |l| l.slice('mariadb', 'proxy').each_value { |link| link['instances'].each { |i| i['address'] = "q-#{i['index']}.mysql.default.x.bosh" } } }
     ipv6 = links.tap { |l| l['mariadb']['instances'].each { |i| i['address'] = "fd00::#{i['index'] + 1}" } }
-    stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307, 'reader_port' => 3308,
-              'peers_tls' => pem }
+    stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307, 'reader_port' => 3308 }
     [[{}, {}], [stats, {}], [stats, { links: links(agent: agent_tls) }], [{}, { links: links(count: 1) }], [stats, { links: links(count: 9) }],
-     [{ 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }, {}], [{ 'log_level' => 'info', 'inactive_port' => 3307, 'reader_port' => 3308 }, { links: with_dns }], [{}, { links: ipv6 }], [{}, { links: links.merge('proxy' => proxy_link(1)) }]].each do |properties, options|
+     [{ 'log_level' => 'info', 'inactive_port' => 3307, 'reader_port' => 3308 }, { links: with_dns }], [{}, { links: ipv6 }], [{}, { links: links.merge('proxy' => proxy_link(1)) }]].each do |properties, options|
       expect(haproxy_warnings(properties, **options)).to eq('')
     end
   end
 
   it 'verifies the instance ID in every health check, with or without TLS' do
     [links, links(agent: agent_tls)].each do |given|
-      checking = haproxy({ 'inactive_port' => 3307, 'reader_port' => 3308 }, links: given).split(/^(?=\w)/).grep(/^  server .* check /)
+      checking = haproxy({ 'inactive_port' => 3307, 'reader_port' => 3308 }, links: given).split(/^(?=\w)/).grep(/^  server .* check (port|addr) /)
       expect(checking).to match([/\Abackend members$/, /\Abackend readers$/]).and all(match(/http-check expect .* hdr name x-galera-instance-id /))
     end
   end
 
   it 'fails the HAProxy check if the configuration has an error' do
     path = install_job
-    File.write(path, File.read(path).sub('use-server mysql-0', 'use-server mysql-9'))
+    File.write(path, File.read(path).sub('default_backend mariadb', 'default_backend missing'))
     expect(haproxy_check(path).last).not_to be_success
   end
 
   # Covers: G15
   it 'checks the agents, using TLS and a client certificate if they require them' do
-    expect(haproxy).to match(/server mysql-1 10.0.0.5:3306 id 2 check port 9200$/)
+    expect(haproxy).to match(/server mysql-1 10.0.0.5:3306 check port 9200$/)
     expect(haproxy(links: links(agent: { 'port' => 9201 }))).to include('check port 9201')
     encrypted = haproxy(links: links(agent: agent_tls))
-    expect(encrypted).to include('id 2 check addr unix@/var/vcap/sys/run/proxy/agent-2.sock', 'bind unix@/var/vcap/sys/run/proxy/agent-2.sock',
+    expect(encrypted).to include('3306 check addr unix@/var/vcap/sys/run/proxy/agent-2.sock', 'bind unix@/var/vcap/sys/run/proxy/agent-2.sock',
                                  'ssl sni str(galera-agent) verify required verifyhost galera-agent', 'ca-file /var/vcap/jobs/proxy/config/tls/ca.pem',
                                  'crt /var/vcap/jobs/proxy/config/tls/client.pem')
     expect(haproxy(links: links(agent: { 'tls' => agent_tls['tls'].except('client') }))).not_to include('client.pem')
@@ -98,7 +95,7 @@ RSpec.describe 'job proxy', type: :rendering do
 
   it 'gives a slow agent the check timeout on a reused connection, and a dead VM only the connect timeout' do
     encrypted = links(agent: agent_tls)
-    expect(haproxy(links: encrypted)).to include('set-timeout server 2s ', 'tcp-ut 1s pool-max-conn 1 ')
+    expect(haproxy(links: encrypted)).to include('set-timeout server 2s ', 'tcp-ut 1s pool-max-conn 2 ')
     expect(haproxy({ 'connect_timeout' => '300ms' }, links: encrypted)).to include('set-timeout server 2s ', 'tcp-ut 300ms ')
     expect(haproxy({ 'healthcheck' => { 'timeout' => '4s' } }, links: encrypted)).to include('set-timeout server 4s ', 'tcp-ut 1s ')
     expect(haproxy(links: links(agent: agent_tls, mariadb: { 'network_profile' => 'fast' }))).to include('set-timeout server 500ms ', 'tcp-ut 200ms ')
@@ -114,27 +111,14 @@ RSpec.describe 'job proxy', type: :rendering do
     expect(haproxy({ 'healthcheck' => { 'interval' => '300ms' } }, links: fast)).to include('inter 300ms')
   end
 
-  it 'derives server IDs from instance indexes, so that all proxies agree on them' do
+  it 'names servers and relays after instance indexes' do
     two = links.tap { |l| l['mariadb']['instances'].delete_at(1) }
-    expect(haproxy(links: two).scan(/server (\S+) \S+ id (\d)/).uniq).to eq([%w[mysql-0 1], %w[mysql-2 3]])
     expect(galera_proxy(links: two)['members']).to eq([{ 'name' => 'mysql/0', 'id' => 'id-0', 'server_name' => 'mysql-0', 'server_id' => 1 }, { 'name' => 'mysql/2', 'id' => 'id-2', 'server_name' => 'mysql-2', 'server_id' => 3 }])
     expect(haproxy(links: links.tap { |l| l['mariadb']['instances'].reverse! })).to eq(haproxy)
   end
 
-  it 'identifies the other proxies by instance ID, not by address' do
-    expect(galera_proxy['other_proxies']).to eq([{ 'name' => 'proxy/1', 'id' => proxy_link(2)['instances'].last['id'], 'address' => '10.0.0.21' }])
-    expect(haproxy).to include("localpeer proxy-0\n", "server proxy-0\n", "server proxy-1 10.0.0.21:9210\n")
+  it 'fails if its own instance is not in the proxy link' do
     expect { haproxy(spec: { 'name' => 'proxy', 'index' => 0, 'id' => 'elsewhere' }) }.to raise_error(/instance elsewhere is not in the proxy link/)
-  end
-
-  it 'accepts only the other proxies on the peers port' do
-    expect(haproxy).to match(/^listen peers\n  bind \*:9210\n(?:.*\n)*?  acl proxies src -f \S+\n  tcp-request connection reject unless proxies\n  server here unix@\S+\n/)
-    expect(haproxy[/^peers proxies\n(?:  .*\n)*/]).to match(/\A.*\n  bind unix@\S+ mode 600\n  server /)
-  end
-
-  it 'requires TLS with a certificate in both directions between the proxies if peers_tls is set' do
-    ssl = 'ssl crt /var/vcap/jobs/proxy/config/tls/peers.pem ca-file /var/vcap/jobs/proxy/config/tls/peers-ca.pem verify required'
-    expect(haproxy({ 'peers_tls' => pem })).to include("bind *:9210 #{ssl}\n", "server proxy-1 10.0.0.21:9210 #{ssl}\n", 'server proxy-1 unix@')
   end
 
   it 'limits clients so that all proxies together stay below the max_connections of the writer' do
@@ -170,28 +154,24 @@ RSpec.describe 'job proxy', type: :rendering do
     end
   end
 
-  it 'names the current writer on /writer and on the statistics page' do
+  it 'shows the route that galera-proxy has set on the health port and on the statistics page' do
     install_job({ 'stats' => { 'password' => 'x' } })
-    File.write(File.join(@directory, 'writer.map'), "1 3\n")
-    # No members run here, so their health is set through the admin socket.
     script = <<~SH
       ip link set lo up
       haproxy -db -f "$0/jobs/proxy/config/haproxy.cfg" >/dev/null 2>&1 & haproxy=$!
-      get() { curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 "$@"; }
+      get() { curl --silent --max-time 5 "$@"; }
+      get --retry 20 --retry-connrefused --retry-delay 1 127.0.0.1:1936/writer >/dev/null
       cli() { socat - "$0/haproxy.sock" <<<"$1" >/dev/null; }
-      show() { echo "$(get --write-out ' %header{x-galera-writer-id}' 127.0.0.1:1936/writer) $(get --user proxy:x 127.0.0.1:8080 | grep -o 'Writer: [a-z/0-9]*')"; }
-      until [ "$(curl --silent 127.0.0.1:1936)" = 'no healthy member' ]; do sleep 0.1; done
+      show() { echo "$(get 127.0.0.1:1936/writer), $(get 127.0.0.1:1936), $(get --user proxy:x 127.0.0.1:8080 | grep -o 'Writer: [a-z/0-9]*')"; }
       show
-      for n in 0 1 2; do cli "disable health members/mysql-$n; set server members/mysql-$n health up"; done
+      cli 'set weight mariadb/mysql-1 1'
       show
-      cli 'set table mariadb key 1 data.server_id 2'
-      show
-      cli 'set server members/mysql-1 health down'
+      cli 'set weight mariadb/mysql-1 0; set server mariadb/hold state maint'
       show
       kill $haproxy; wait $haproxy
     SH
     output, = Open3.capture2('timeout', '60', 'unshare', '--net', 'bash', '-c', script, @directory)
-    expect(output.lines(chomp: true)).to eq(['none 0 Writer: none', 'mysql/2 0 Writer: mysql/2', 'mysql/1 2 Writer: mysql/1', 'none 2 Writer: none'])
+    expect(output.lines(chomp: true)).to eq(['none, ok, Writer: none', 'mysql/1, ok, Writer: mysql/1', 'none, no writer, Writer: none'])
   end
 
   it 'labels every metric with the deployment, the cluster and the proxy' do
@@ -205,8 +185,8 @@ RSpec.describe 'job proxy', type: :rendering do
     SH
     output, = Open3.capture2({ 'CONFIG' => path }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
     samples = output.gsub('deployment="orders",cluster="100% \"a\"",member="proxy/0"', 'ID').lines.grep_v(/^# (HELP|TYPE) /)
-    expect(samples).to include("mariadb_galera_proxy_connections{ID} 0\n", "mariadb_galera_proxy_max_connections{ID} 225\n")
-    expect(samples.drop(2)).to all(match(%r{\Amariadb_galera_proxy_server_\w+\{ID,server="mysql/\d"\} [01]\n\z})).and have_attributes(size: 6)
+    expect(samples).to include("mariadb_galera_proxy_connections{ID} 0\n", "mariadb_galera_proxy_max_connections{ID} 225\n", "mariadb_galera_proxy_healthy{ID} 1\n")
+    expect(samples.drop(3)).to all(match(%r{\Amariadb_galera_proxy_server_\w+\{ID,server="mysql/\d"\} [01]\n\z})).and have_attributes(size: 6)
   end
 
   # Covers: C2
@@ -229,36 +209,6 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   # Covers: D6
-  it 'connects proxies that started without DNS once it is available, and replicates the writer' do
-    with_dns = links.tap { |l| l['proxy']['instances'].each { |i| i['address'] = "q-#{i['index']}.x.bosh" } }
-    directories = %w[0 1].map { |n| FileUtils.mkdir_p(File.join(@directory, "named-#{n}")).first }
-    configs = directories.each_with_index.map { |directory, n| install_job(directory: directory, links: with_dns, index: n) }
-    File.write(File.join(@directory, 'resolv.conf'), "nameserver 10.0.0.20\n")
-    script = <<~SH
-      mount --bind "$0/resolv.conf" /etc/resolv.conf
-      ip link set lo up
-      unshare --net sleep 90 & other=$!
-      until [ "$(readlink /proc/$other/ns/net)" != "$(readlink /proc/$$/ns/net)" ]; do sleep 0.1; done
-      ip link add zero type veth peer name one netns $other
-      ip addr add 10.0.0.20/24 dev zero; ip link set zero up
-      in_other_netns() { nsenter --net="/proc/$other/ns/net" "$@"; }
-      in_other_netns ip link set lo up; in_other_netns ip addr add 10.0.0.21/24 dev one; in_other_netns ip link set one up
-      haproxy -db -f "$1" >"$0/0.log" 2>&1 & first=$!
-      in_other_netns haproxy -db -f "$2" >"$0/1.log" 2>&1 & second=$!
-      cli() { ruby -rsocket -e 's = UNIXSocket.new(ARGV[0]); s.puts ARGV[1]; print s.read' "$0/named-$1/haproxy.sock" "$2"; }
-      until cli 0 'show peers' && cli 1 'show peers'; do sleep 0.2; done >/dev/null 2>&1
-      cli 0 'show peers' | grep -c ESTA
-      ruby "$3" 10.0.0.20 & names=$!
-      until cli 0 'show peers' | grep -q ESTA; do sleep 0.2; done
-      cli 1 'set table mariadb key 1 data.server_id 3'
-      until curl --silent --output /dev/null --write-out '%header{x-galera-writer-id}' http://127.0.0.1:1936/writer | grep -x 3; do sleep 0.2; done
-      kill $first $second $names $other; wait
-    SH
-    output, = Open3.capture2e('timeout', '80', 'unshare', '--net', '--mount', '--pid', '--kill-child', '--mount-proc', 'bash', '-c', script, @directory, *configs, File.join(__dir__, 'support/name_server.rb'))
-    expect(output).to match(/\A0\n\s*3\n\z/), output
-  end
-
-  # Covers: D6
   it 'keeps the member addresses while DNS times out or returns errors' do
     with_dns = haproxy(links: links.tap { |l| l['mariadb']['instances'][0]['address'] = 'q-s0.mysql.bosh' })
     expect(with_dns.scan(/^  hold (\w+) (\w+)$/)).to eq([%w[valid 5s], *%w[nx timeout refused other].map { |w| [w, '24h'] }])
@@ -266,8 +216,7 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   it 'lists every file that contains a secret in private_files, and keeps secrets out of galera-proxy.yml' do
-    secret = { 'stats' => { 'password' => 'top-secret', 'tls' => { 'certificate' => 'C', 'private_key' => 'top-secret' } },
-               'peers_tls' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'top-secret' } }
+    secret = { 'stats' => { 'password' => 'top-secret', 'tls' => { 'certificate' => 'C', 'private_key' => 'top-secret' } } }
     shared = { 'password' => 'top-secret', 'tls' => { 'ca' => 'CA', 'server_name' => 'x', 'client' => { 'certificate' => 'C', 'private_key' => 'top-secret' } } }
     files = render_unvalidated('proxy', properties: secret, links: links(agent: shared), index: 0)
     expect(galera_proxy['private_files']).to match_array(files.select { |_, text| text.include?('top-secret') }.keys.map { |f| "/var/vcap/jobs/proxy/#{f}" })

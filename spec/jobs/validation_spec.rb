@@ -181,8 +181,6 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'health_port' => 3306 }, /\Ahealth_port: 3306 is also the value of port/],
       [{ 'inactive_port' => 1936 }, /\Ainactive_port: 1936 is also the value of health_port/],
       [{ 'reader_port' => 8080, 'stats.password' => 'x' }, /\Astats.port: 8080 is also the value of reader_port/],
-      [{ 'peers_from' => ['0.0.0.0/0 }'] }, /\Apeers_from\[0\]: expected an IP address/],
-      [{ 'peers_from' => '10.0.0.9' }, /\Apeers_from: expected a list/],
       [{ 'max_connections' => 0 }, /\Amax_connections: expected a whole number from 1/],
       [{ 'startup_delay' => 45 }, /\Astartup_delay: .* write 45s/],
       *["5s\nuser root", '1 s', '1m30s', '0s', 5000].map { |value| [{ 'healthcheck.timeout' => value }, /\Ahealthcheck.timeout: expected a whole number with one unit/] },
@@ -190,7 +188,6 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'log_level' => 'debug' }, /\Alog_level: expected notice or info/],
       *['a:b', ''].map { |value| [{ 'stats.username' => value }, /\Astats.username: expected a user name/] },
       *["top-secret\nb", 'x' * 600].map { |value| [{ 'stats.password' => value }, /\Astats.password: expected one line of at most/] },
-      [{ 'peers_tls' => pair }, /\Apeers_tls.ca: must be set/],
       [{ 'stats.tls.certificate' => cert['certificate'] }, /\Astats.tls.private_key: must be set/]
     ],
     'backup' => [
@@ -244,7 +241,7 @@ RSpec.describe 'Property validation', type: :rendering do
       user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"), { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('innodb_buffer_pool_size' => '2G')
     ],
     'galera-agent' => [{ 'tls' => agent_tls.merge('client' => pair, 'mode' => 'offered') }, { 'endpoint_password' => 'x' }],
-    'proxy' => [{ 'inactive_port' => '', 'reader_port' => 8080, 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }],
+    'proxy' => [{ 'inactive_port' => '', 'reader_port' => 8080 }],
     'backup' => [{ 'encryption.recipients' => ["#{recipient}\n"], 'encryption.identity' => identity, 'schedule' => '', 'mounted_at' => '/' }]
   }.each do |name, rows|
     rows.each { |given| it("of job #{name} accepts #{given.keys.join(' with ')}") { expect(errors(name, given)).to eq([]) } }

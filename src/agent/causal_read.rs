@@ -1,4 +1,4 @@
-//! Causal reads (`wsrep_sync_wait`) for the catch-up check that a proxy makes before it sends clients to a new writer.
+//! Causal reads (`wsrep_sync_wait`) for the catch-up check that a member must pass before it becomes the writer.
 //!
 //! Concurrent requests share one read. However many arrive, a lagging server has only one waiting session.
 

@@ -21,8 +21,7 @@ use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
 use protocol::types::observation::{PeerStatus, PollResult};
 use serde_json::json;
 
-use super::idle_sessions::kill_session_if_idle;
-use crate::lock_holder_kill;
+use crate::lock_holder_kill::{self, kill_session_if_idle};
 use crate::snapshot::ObservationSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);

@@ -8,18 +8,16 @@
 //! | `state`, [`config`] | What the handlers share, and the configuration file |
 //! | [`observer`], `observation_loop`, `snapshot` | Observing the local member |
 //! | `cluster_poller`, `serving_peer_monitors` | Threads that poll the other members |
-//! | `client_drain`, `idle_sessions`, `causal_read` | Switchovers: draining clients, and the proxies' catch-up check |
+//! | `writer`, `causal_read` | Claiming and handing over the writer role, and the check that a member has caught up |
 //! | `maintenance` | Maintenance mode records |
 //! | `lock_holder_kill` | Ending an idle session that blocks the whole cluster |
-//! | `scheduled_events` | Running each scheduled event on one member |
+//! | `scheduled_events` | Enabling the scheduled events on the writer |
 //! | [`metrics`] | The definitions and the text format of the Prometheus metrics |
 
 mod causal_read;
-mod client_drain;
 mod cluster_poller;
 pub mod config;
 pub mod http;
-mod idle_sessions;
 mod lock_holder_kill;
 mod maintenance;
 pub mod metrics;
@@ -31,3 +29,4 @@ pub mod server;
 mod serving_peer_monitors;
 mod snapshot;
 mod state;
+mod writer;

@@ -1,11 +1,14 @@
-//! Decides whether to kill an idle session whose table lock blocks the whole cluster.
+//! Kills an idle session whose table lock blocks the whole cluster.
 //!
 //! Galera aborts any transaction that blocks an applier, but waits indefinitely for `LOCK TABLES`. Killing the session
 //! is safe because an idle session has no commit in progress and cluster membership does not change. The alternatives
 //! are worse: `wsrep_desync` blocks on the same lock, and stopping the member removes a vote.
 
+use std::path::Path;
 use std::time::Duration;
 
+use host::sql::{LossyUtf8Column, connect};
+use mysql::prelude::Queryable;
 use protocol::types::observation::Observation;
 
 /// Minimum time that the member must have applied nothing, and the session been idle, before the session is killed.
@@ -24,6 +27,25 @@ pub fn lock_holder_to_kill(
     stall
         .idle_lock_session_id
         .filter(|_| cluster_blocked && timed_out && stall.running_statement.is_none() && !in_maintenance)
+}
+
+/// Kills a session if it has been idle for at least `min_idle`. Returns its user name, or `None` if it was not killed.
+pub fn kill_session_if_idle(
+    socket: &Path,
+    user: &str,
+    session: u64,
+    min_idle: Duration,
+) -> mysql::Result<Option<String>> {
+    let mut connection = connect(socket, user)?;
+    // Avoid a prepared statement, because any client can exhaust `max_prepared_stmt_count`.
+    let owner: Option<LossyUtf8Column> = connection.query_first(format!(
+        "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = {session} AND COMMAND = 'Sleep' AND TIME >= {}",
+        min_idle.as_secs()
+    ))?;
+    if owner.is_some() {
+        connection.query_drop(format!("KILL CONNECTION {session}"))?;
+    }
+    Ok(owner.map(|LossyUtf8Column(name)| name))
 }
 
 #[cfg(test)]

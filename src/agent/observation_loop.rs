@@ -12,9 +12,9 @@ use host::mariadbd::eviction::clear_completed_eviction;
 use protocol::log_event::LogLevel;
 use protocol::rules::health::{HealthState, MemberHealth};
 use protocol::rules::health_tracker::HealthTracker;
+use protocol::types::writer::WriterStatus;
 use tokio::sync::watch;
 
-use super::client_drain::ProxyStatusAndDrainTracker;
 use super::cluster_poller::{SharedClusterPoll, latest_poll};
 use super::serving_peer_monitors::ServingPeerMonitor;
 use crate::observer::MemberObserver;
@@ -29,7 +29,7 @@ pub(crate) struct ObservationLoop {
     pub(crate) health: HealthTracker,
     pub(crate) serving_peer: ServingPeerMonitor,
     pub(crate) cluster_poll: SharedClusterPoll,
-    pub(crate) client_drain: Arc<ProxyStatusAndDrainTracker>,
+    pub(crate) writer: watch::Receiver<Option<WriterStatus>>,
 }
 
 impl ObservationLoop {
@@ -42,7 +42,11 @@ impl ObservationLoop {
             let mut observation = self.observer.observe();
             // A joiner polls its peers first, so it finds their evict lists already cleared.
             let cleanup = observation.wsrep.as_mut().map(|w| clear_completed_eviction(self.observer.config(), w));
-            observation.proxies = self.client_drain.proxy_statuses();
+            if self.observer.config().single_writer {
+                let before_first_poll =
+                    || WriterStatus { member: observation.member.name.clone(), ..WriterStatus::default() };
+                observation.writer = Some(self.writer.borrow().clone().unwrap_or_else(before_first_poll));
+            }
             let peer_served_at = match self.serving_peer.is_another_member_serving(&observation) {
                 Some(serves) => serves.then_some(started_at),
                 None => latest_poll(&self.cluster_poll).and_then(|poll| poll.peer_served_at),

@@ -27,8 +27,8 @@ use crate::http::connections::serve_connections;
 use crate::http::responses::error_response;
 use crate::http::tls::TlsOrPlaintextAcceptor;
 use crate::routes::{
-    cf_status, client_drain, commands, dashboard, data_check, definition_digests, eviction, incident_report,
-    maintenance, metrics, observation, relay,
+    cf_status, commands, dashboard, data_check, definition_digests, eviction, incident_report, maintenance, metrics,
+    observation, relay, writer,
 };
 use crate::state::AgentState;
 
@@ -66,7 +66,9 @@ fn routes(agent: Arc<AgentState>) -> Router {
     let open = Router::new()
         .route(routes::HEALTH, get(observation::handle_health))
         .route("/galera_status", get(observation::handle_health))
-        .route("/api/v1/status", get(cf_status::handle_status));
+        .route("/api/v1/status", get(cf_status::handle_status))
+        // Checks the credentials itself, because it also accepts a proxy's key.
+        .route(routes::WRITER, get(writer::handle_status));
     let protected = Router::new()
         .route(routes::OBSERVATION, get(observation::handle_observation))
         .route(routes::RELAY, get(relay::handle_relay))
@@ -81,9 +83,8 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(routes::WRITE_CHECK, post(commands::handle_write_check))
         .route(errand_election::ANNOUNCEMENT_ROUTE, get(handle_check_data_errand))
         .route(definitions::ROUTE, post(definition_digests::handle_definitions))
-        .route(routes::PROXIES, get(client_drain::handle_list_proxies))
-        .route(routes::DRAIN_CLIENTS, post(client_drain::handle_drain_clients))
-        .route(routes::CLOSE_SESSIONS, post(client_drain::handle_close_idle_connections))
+        .route(routes::WRITER_CLOSING, post(writer::handle_closing))
+        .route(routes::DRAIN_CLIENTS, post(writer::handle_drain_clients))
         .route(routes::MAINTENANCE, get(maintenance::handle_get_maintenance).post(maintenance::handle_set_maintenance))
         .route(routes::MAINTENANCE_OVERRIDE, post(maintenance::handle_maintenance_override))
         .route("/mysql_status", get(cf_status::handle_mysql_status))

@@ -10,11 +10,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
-use host::agent_api::proxy_drain::fetch_proxy_statuses;
 use host::config::MemberConfig;
 use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
-use protocol::rules::switchover::any_proxy_draining;
 use protocol::types::observation::Observation;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -75,11 +73,11 @@ fn poll_for_serving_peer(
 ) -> bool {
     let (client, Ok((_, others))) = (AgentClient::from_config(config), config.self_and_peers()) else { return false };
     for peer in client.poll_cached_observations(&others) {
-        let is_draining =
-            || fetch_proxy_statuses(&client, &peer.member).is_ok_and(|statuses| any_proxy_draining(&statuses));
         let last = last_serving.entry(peer.member.index).or_insert_with(|| Some(Instant::now()));
         *last = match peer.observation() {
-            Some(observation) => (is_healthy_and_unimpaired(observation, policy) && !is_draining()).then(Instant::now),
+            Some(observation) => {
+                (is_healthy_and_unimpaired(observation, policy) && !observation.is_draining()).then(Instant::now)
+            }
             None => last.filter(|at| at.elapsed() < UNREACHABLE_GRACE_PERIOD),
         };
     }
@@ -117,7 +115,7 @@ impl BetterPeerMonitor {
 fn poll_for_better_peer(config: &MemberConfig, policy: HealthPolicy, own_rank: DataRank) -> bool {
     let (client, Ok((_, others))) = (AgentClient::from_config(config), config.self_and_peers()) else { return false };
     client.poll_cached_observations(&others).iter().any(|peer| {
-        peer.observation().is_some_and(|o| data_rank(o) < own_rank && is_healthy_and_unimpaired(o, policy))
-            && fetch_proxy_statuses(&client, &peer.member).is_ok_and(|statuses| !any_proxy_draining(&statuses))
+        peer.observation()
+            .is_some_and(|o| data_rank(o) < own_rank && is_healthy_and_unimpaired(o, policy) && !o.is_draining())
     })
 }

@@ -6,7 +6,6 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use axum::http::HeaderMap;
 use consistency::definitions::DefinitionMonitor;
 use consistency::store::ConsistencyStore;
 use host::config::MemberConfig;
@@ -22,7 +21,6 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::causal_read::CausalReader;
-use super::client_drain::ProxyStatusAndDrainTracker;
 use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
 use super::config::AgentConfig;
 use super::maintenance::MaintenanceManager;
@@ -31,6 +29,7 @@ use crate::http::credentials::BasicAuthCredentials;
 use crate::observation_loop::{OBSERVATION_INTERVAL, ObservationLoop};
 use crate::observer::MemberObserver;
 use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
+use crate::writer::{self, WriterHandle};
 
 /// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
 const FRESH_OBSERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
@@ -42,7 +41,7 @@ pub(crate) struct AgentState {
     pub(crate) deployment: String,
     pub(crate) config_dirs: Vec<PathBuf>,
     pub(crate) maintenance: Arc<MaintenanceManager>,
-    pub(crate) client_drain: Arc<ProxyStatusAndDrainTracker>,
+    pub(crate) writer: WriterHandle,
     pub(crate) consistency: Arc<ConsistencyStore>,
     pub(crate) definitions: Arc<DefinitionMonitor>,
     better_peer: BetterPeerMonitor,
@@ -63,7 +62,6 @@ impl AgentState {
         let instance_id = member_config.self_and_peers()?.0.id.clone();
         let observer = MemberObserver::from_config(member_config.clone())?;
         let maintenance = MaintenanceManager::spawn(&member_config)?;
-        crate::scheduled_events::spawn_event_reconciler(&member_config)?;
         let (wake_observer, wakeups) = sync_channel::<()>(1);
         let (publish, snapshot) = watch::channel(None);
         let policy = HealthPolicy {
@@ -80,26 +78,27 @@ impl AgentState {
             move || recent().is_some_and(|s| s.observation.out_of_rotation || s.observation.stall_damping_active);
         let serving_peer =
             ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
-        let client_drain = Arc::new(ProxyStatusAndDrainTracker::default());
+        let (writer, writer_channels) = WriterHandle::new();
+        crate::scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
         let observation_loop = ObservationLoop {
             observer,
             health: HealthTracker::new(policy),
             serving_peer,
             cluster_poll: Arc::clone(&cluster_poll),
-            client_drain: Arc::clone(&client_drain),
+            writer: writer.status.clone(),
         };
         std::thread::Builder::new().name("observer".into()).spawn(move || observation_loop.run(&publish, &wakeups))?;
         let credentials =
             BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref());
         let consistency = Arc::new(ConsistencyStore::open(&member_config.paths.state_dir));
         let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency))?;
-        Ok(Arc::new(AgentState {
+        let agent = Arc::new(AgentState {
             causal_reader: CausalReader::spawn(&member_config)?,
             member_config,
             deployment: config.deployment.clone(),
             config_dirs,
             maintenance,
-            client_drain,
+            writer,
             consistency,
             definitions,
             better_peer,
@@ -108,7 +107,15 @@ impl AgentState {
             wake_observer,
             snapshot,
             cluster_poll,
-        }))
+        });
+        writer::spawn(&agent, writer_channels)?;
+        Ok(agent)
+    }
+
+    /// Starts a new observation, without waiting for it.
+    pub(crate) fn observe_soon(&self) {
+        // If the channel is full, a wakeup is already pending.
+        let _ = self.wake_observer.try_send(());
     }
 
     /// Returns the result of the latest poll of all members, or `None` before the first poll completes.
@@ -130,8 +137,7 @@ impl AgentState {
         let mut snapshots = self.snapshot.clone();
         let wait = async {
             loop {
-                // If the channel is full, a wakeup is already pending.
-                let _ = self.wake_observer.try_send(());
+                self.observe_soon();
                 if let Ok(result) = timeout(
                     OBSERVATION_INTERVAL,
                     snapshots.wait_for(|s| s.as_ref().is_some_and(|s| s.started_at >= requested_at)),
@@ -164,7 +170,7 @@ impl AgentState {
             Ok(()) => Ok(()),
             Err(SqlProbe::Closed { .. }) => {
                 // Make the regular health check fail too.
-                let _ = self.wake_observer.try_send(());
+                self.observe_soon();
                 Err("stopped")
             }
             // Without a login, the best evidence is the receive queue, which the observer reads on an older connection.
@@ -178,15 +184,9 @@ impl AgentState {
     }
 
     pub(crate) fn health(&self) -> MemberHealth {
-        self.health_for_request(&HeaderMap::new())
-    }
-
-    /// Returns the member's health, taking into account the writer that a proxy reports in `headers`.
-    pub(crate) fn health_for_request(&self, headers: &HeaderMap) -> MemberHealth {
         let health = self.latest_snapshot().map_or(MemberHealth::UNREACHABLE, |snapshot| snapshot.health.clone());
-        let Ok((own, _)) = self.member_config.self_and_peers() else { return health };
-        let proxies = self.client_drain.proxy_statuses_with(headers, &self.credentials);
-        health.unhealthy_if_diverged(self.better_peer.is_better_peer_serving(), own.index, &proxies)
+        let may_be_writer = !self.member_config.single_writer || self.writer.may_be_open();
+        health.unhealthy_if_diverged(self.better_peer.is_better_peer_serving(), may_be_writer)
     }
 
     /// Returns whether this member's own records put it in maintenance mode.

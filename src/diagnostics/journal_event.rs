@@ -165,6 +165,8 @@ fn describe_event(event: &str, details: &Value) -> String {
                 field("/user")
             )
         }
+        "writer.opened" => format!("became the writer (before: {})", field("/previous")),
+        "writer.closed" => format!("is no longer the writer: {}", field("/reason")),
         SST_MEASURED_EVENT => format!("the SST took {} s", field("/seconds")),
         OOM_KILLED_EVENT => "mariadbd was killed when the kernel ran out of memory".into(),
         "binlog.purged_unarchived" => {

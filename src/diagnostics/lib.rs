@@ -4,7 +4,6 @@
 //! - [`status_page`]: renders a diagnosis for a terminal, a browser or as JSON.
 //! - [`journal_event`]: describes the events in the members' journals.
 //! - [`member_table`]: the short table of states and positions that commands print.
-//! - [`writer`]: identifies the member that takes the clients.
 //! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
 //! - [`unfinished_operations`]: lists the operations that maintenance mode interrupts.
 //! - [`backup_summary`]: summarizes the available backups for status output.
@@ -19,4 +18,3 @@ pub mod maintenance_exit;
 pub mod member_table;
 pub mod status_page;
 pub mod unfinished_operations;
-pub mod writer;

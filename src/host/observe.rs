@@ -56,7 +56,9 @@ pub fn observe_files_and_processes(
     let store = StateStore::in_dir(&config.paths.state_dir);
     let member_state = store.load_member_state();
     let process = find_mariadbd(&config.mariadb.defaults_file).map(|(_, process)| process);
-    let (sql, wsrep) = sql;
+    let (sql, mut wsrep) = sql;
+    // With a single writer, `read_only` follows the writer role, and is not a fault.
+    wsrep.iter_mut().for_each(|wsrep| wsrep.read_only &= !config.single_writer);
     let offline_position = supervisor.status().map(|s| &s.offline_position);
     let position_status = determine_position_status(
         process.as_ref(),
@@ -79,7 +81,7 @@ pub fn observe_files_and_processes(
         write_stall: None,
         lock_wait: None,
         client_connections: None,
-        proxies: Vec::new(),
+        writer: None,
         stall_damping_active: false,
         missing_tables: Vec::new(),
         unsupported_tables: None,

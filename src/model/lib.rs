@@ -14,7 +14,7 @@
 //! - `world`, `actions`: the state of the model and its transitions.
 //! - `galera_sim`, `promotion`: simulated Galera.
 //! - `supervisor`, `coordinator`, `operator`, `observe`: adapters between the model and the production code.
-//! - `tests`, `effect_order_check`, `eviction_check`: the model runs.
+//! - `tests`, `effect_order_check`, `eviction_check`, `writer_check`: the model runs.
 //! - `proptests`, `regressions`: tests that span several rules and do not use the model checker.
 #![cfg(test)]
 
@@ -31,6 +31,7 @@ mod regressions;
 mod supervisor;
 mod tests;
 mod world;
+mod writer_check;
 
 use std::sync::{Arc, OnceLock};
 

@@ -33,6 +33,7 @@ use crate::types::observation::{
 };
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
 use crate::types::server_process::ServerProcess;
+use crate::types::writer::{Candidacy, ProxyContact, ViewNode, WriterPhase, WriterStatus};
 
 /// The default state UUID of all test fixtures.
 pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba);
@@ -107,7 +108,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
         write_stall: None,
         lock_wait: None,
         client_connections: None,
-        proxies: Vec::new(),
+        writer: None,
         stall_damping_active: false,
         missing_tables: Vec::new(),
         unsupported_tables: None,
@@ -571,4 +572,23 @@ pub fn forced_maintenance_record(revision: u64) -> MaintenanceRecord {
 
 pub fn primary_of_three(n: u32) -> Observation {
     primary_member(n, 9, &[0, 1, 2])
+}
+
+pub fn view_node(index: u32) -> ViewNode {
+    ViewNode { name: member(index).name, uuid: gcomm_uuid(index).to_string() }
+}
+
+/// Returns the status of a healthy member that names `writer` as the holder of term 7. The member is open if that is
+/// itself.
+pub fn writer_status(index: u32, writer: Option<u32>) -> WriterStatus {
+    WriterStatus {
+        member: member(index).name,
+        phase: if writer == Some(index) { WriterPhase::Open } else { WriterPhase::Closed },
+        term: Some(7),
+        holder: writer.map(|writer| member(writer).name),
+        candidacy: Some(Candidacy::BEST),
+        proxy_contact: ProxyContact::Lasting,
+        awaited_rows: 0,
+        successor: None,
+    }
 }

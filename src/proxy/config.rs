@@ -20,16 +20,13 @@ pub struct ProxyConfig {
     /// Directory for the proxy's PID file, its lock file and HAProxy's admin socket.
     pub run_dir: PathBuf,
     pub log_dir: PathBuf,
-    /// Directory for the files that HAProxy reads at startup: the writer map and the peer ACL file.
-    pub data_dir: PathBuf,
     /// Files with secrets, which only `user` may read.
     pub private_files: Vec<PathBuf>,
     /// Certificate, key and CA files that HAProxy uses. A change to any of them triggers a reload.
     #[serde(default)]
     pub tls_files: Vec<PathBuf>,
     pub members: Vec<BackendMember>,
-    pub other_proxies: Vec<PeerProxy>,
-    /// Port of the HTTP health page; the same on all proxies.
+    /// Port of the HTTP health page.
     pub health_port: u16,
     /// `RLIMIT_NOFILE` of HAProxy.
     pub open_files: u64,
@@ -46,19 +43,8 @@ pub struct BackendMember {
     pub id: String,
     /// Server name in `haproxy.cfg`.
     pub server_name: String,
-    /// Server ID in `haproxy.cfg`. Never 0, which stands for "no writer".
+    /// Number in the name of the member's relay socket in `haproxy.cfg`.
     pub server_id: u32,
-}
-
-/// Another proxy instance of the same deployment.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PeerProxy {
-    pub name: String,
-    /// BOSH instance ID.
-    pub id: String,
-    /// IP address or DNS name.
-    pub address: String,
 }
 
 /// Delays and timeouts for starting and draining a proxy.
@@ -83,27 +69,8 @@ impl Config for ProxyConfig {
         }
         let is_invalid = |b: &&BackendMember| {
             self.members.iter().filter(|o| o.server_id == b.server_id || o.server_name == b.server_name).count() > 1
-                || b.server_id == 0
         };
         let found = self.members.iter().find(is_invalid)?;
-        Some(format!("members: {} needs a unique, non-zero server_id and a unique server_name", found.name))
-    }
-}
-
-impl ProxyConfig {
-    /// Returns the path of the file from which HAProxy reads the writer at startup. The file survives process restarts,
-    /// but not the recreation of the VM.
-    pub fn writer_map_path(&self) -> PathBuf {
-        self.data_dir.join("writer.map")
-    }
-
-    /// Returns the path of the file from which HAProxy reads the other proxies' addresses at startup.
-    pub fn peer_acl_path(&self) -> PathBuf {
-        self.data_dir.join("proxies.lst")
-    }
-
-    /// Returns the name of the member with this HAProxy server ID, or "none" if there is no such member.
-    pub fn member_name(&self, server_id: u32) -> &str {
-        self.members.iter().find(|m| m.server_id == server_id).map_or("none", |m| m.name.as_str())
+        Some(format!("members: {} needs a unique server_id and a unique server_name", found.name))
     }
 }

@@ -17,8 +17,6 @@ use super::config::ProxyConfig;
 use super::haproxy_state::{HaproxySnapshot, parse_haproxy_state, parse_saturated_frontends};
 
 const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
-/// HAProxy's ID for the backend `mariadb`, whose name a frontend shares. Must match `haproxy.cfg`.
-const WRITER_BACKEND_ID: u32 = 100;
 
 /// Finds the HAProxy master process that uses this configuration file, even if another process started it.
 pub fn find_master_process(config: &ProxyConfig) -> Option<ProcessHandle> {
@@ -78,14 +76,11 @@ pub fn send_command(config: &ProxyConfig, command: &str) -> Result<String> {
     exchange().with_context(|| format!("could not send `{command}` to HAProxy"))
 }
 
-/// Queries HAProxy for the current writer and the state and session count of each server.
+/// Queries HAProxy for the state and session count of each server.
 pub fn fetch_snapshot(config: &ProxyConfig) -> Result<HaproxySnapshot> {
-    // All servers and one backend. The other rows would triple HAProxy's work in each poll.
-    let rows = format!("show stat -1 4 -1; show stat {WRITER_BACKEND_ID} 2 -1");
-    let command = format!("show table mariadb; show map {}; {rows}", config.writer_map_path().display());
-    let response = send_command(config, &command)?;
-    let (tables, statistics) = response.split_at(response.find("# pxname").context("HAProxy sent no statistics")?);
-    Ok(parse_haproxy_state(tables, statistics))
+    let snapshot = parse_haproxy_state(&send_command(config, "show stat -1 4 -1")?);
+    ensure!(!snapshot.servers.is_empty(), "HAProxy sent no statistics");
+    Ok(snapshot)
 }
 
 /// Queries HAProxy for the client frontends that have reached their connection limit.

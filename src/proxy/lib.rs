@@ -1,22 +1,17 @@
-//! `galera-proxy`: supervises HAProxy, which sends all clients to one member (the writer) and fails over if that member
-//! is unhealthy.
+//! `galera-proxy`: supervises HAProxy, and makes it send all clients to the writer, which the members choose.
 //!
-//! HAProxy health-checks the members and shares the writer with the other proxies through a stick table.
-//! `galera-proxy` chooses the writer, admits clients once it has caught up, persists it, and disconnects clients that
-//! remain on a former writer. If `galera-proxy` dies, HAProxy keeps serving but cannot fail over until the next
+//! If `galera-proxy` dies, HAProxy keeps serving, but does not follow a change of the writer until the next
 //! `galera-proxy` adopts it.
 //!
-//! - [`supervisor`]: the main loop.
-//! - [`writer_selector`], [`haproxy_state`]: its pure decisions. [`catch_up`]: the check that they rely on.
+//! - [`supervisor`]: the main loop. [`agent_watch`]: its source of news from the members.
+//! - [`routing`], [`haproxy_state`]: its pure decisions.
 //! - [`lifecycle`]: drain, reload and startup checks, run as separate invocations.
 //! - [`haproxy`]: the HAProxy process and its admin socket.
-//! - [`peer_acl`]: the list of other proxies that may connect to HAProxy's peers port.
 
-pub mod catch_up;
+pub mod agent_watch;
 pub mod config;
 pub mod haproxy;
 pub mod haproxy_state;
 pub mod lifecycle;
-pub mod peer_acl;
+pub mod routing;
 pub mod supervisor;
-pub mod writer_selector;

@@ -120,9 +120,9 @@ pub fn wait_for_startup(config: &ProxyConfig) -> Result<String> {
     Ok(body)
 }
 
-/// Returns whether this proxy has a healthy member to send clients to.
-pub fn has_healthy_member(config: &ProxyConfig) -> bool {
-    /// Body of the proxy's health page if a member is healthy. Must match `haproxy.cfg`.
+/// Returns whether this proxy accepts clients of the writer port.
+pub fn is_healthy(config: &ProxyConfig) -> bool {
+    /// Body of the proxy's health page if it does. Must match `haproxy.cfg`.
     const HEALTHY_BODY: &str = "ok";
     fetch_health_page(config.health_port).is_some_and(|body| body.trim() == HEALTHY_BODY)
 }

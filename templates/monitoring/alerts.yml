@@ -7,8 +7,9 @@ groups:
 - name: mariadb-galera
   rules:
   # The alerts use these results, and a group is evaluated in order. Keep all rules in one group.
+  # In a cluster that has no writer, no member counts as healthy.
   - record: cluster:mariadb_galera_healthy:sum
-    expr: sum by (deployment, cluster) (mariadb_galera_healthy)
+    expr: max by (deployment, cluster) (mariadb_galera_has_writer) == 0 or sum by (deployment, cluster) (mariadb_galera_healthy)
 
   - record: member:mariadb_galera_inconsistent:bool
     expr: |
@@ -32,10 +33,10 @@ groups:
         label_replace(mariadb_galera_peer_reachable{port="agent"} or mariadb_galera_peer_voting, "member", "$1", "peer", "(.+)")
       )
 
-  # 1 if the proxy has a healthy server. A proxy whose metrics have stopped counts as 0 for one day.
+  # 1 if the proxy accepts clients. A proxy whose metrics have stopped counts as 0 for one day.
   - record: member:mariadb_galera_proxy_available:max
     expr: |
-      max by (deployment, cluster, member) (mariadb_galera_proxy_server_up)
+      max by (deployment, cluster, member) (mariadb_galera_proxy_healthy)
       or 0 * group by (deployment, cluster, member) (last_over_time(mariadb_galera_proxy_connections[1d]))
 
   - record: member:mariadb_galera_connections:ratio
@@ -63,7 +64,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is down
-      description: No member accepts clients. Run `galera-ctl status` on any member for the next steps.
+      description: No member accepts clients, or none is the writer. Run `galera-ctl status` on any member for the next steps.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraClusterDown.md"
 
   - alert: GaleraSplitBrain
@@ -95,7 +96,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: No proxy of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is available
-      description: The database is up, but every proxy is down, is not scraped or has no healthy server.
+      description: The database is up, but every proxy is down, is not scraped or does not reach the writer.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraNoProxyAvailable.md"
 
   - alert: GaleraClusterMetricsMissing
@@ -226,7 +227,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is down"
-      description: The proxy is down, is not scraped or has no healthy server. Another proxy is available.
+      description: The proxy is down, is not scraped or does not reach the writer. Another proxy is available.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraProxyDown.md"
 
   - alert: GaleraMemberMetricsMissing

@@ -14,10 +14,6 @@
         - domain: sql.mariadb-galera.internal
     properties:
       port: 3316
-      peers_tls:
-        ca: ((proxy_server.ca))
-        certificate: ((proxy_server.certificate))
-        private_key: ((proxy_server.private_key))
       stats:
         password: ((proxy_stats_password))
         tls:

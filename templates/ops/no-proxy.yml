@@ -1,5 +1,5 @@
 ---
-# Removes the proxies. Clients connect to the members, and must choose one writer and fail over themselves.
+# Removes the proxies. All members then accept writes: see docs/src/explanation/transactions.md.
 - type: remove
   path: /instance_groups/name=proxy
 - type: remove

@@ -6,11 +6,7 @@
 - type: remove
   path: /instance_groups/name=mysql/jobs/name=galera-agent/properties/tls
 - type: remove
-  path: /instance_groups/name=proxy?/jobs/name=proxy/properties/peers_tls
-- type: remove
   path: /instance_groups/name=proxy?/jobs/name=proxy/properties/stats/tls
-- type: remove
-  path: /instance_groups/name=mysql/jobs/name=proxy?/properties/peers_tls
 - type: remove
   path: /instance_groups/name=mysql/jobs/name=proxy?/properties/stats/tls
 - type: remove

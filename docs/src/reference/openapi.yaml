@@ -37,11 +37,6 @@ paths:
             The member can take clients. The code is normally `synced`. A member with the code `out-of-rotation`,
             `writes-stalled` or `disk-fault` passes only as a last resort, if no unimpaired member is serving.
           content: {text/plain: {schema: {type: string, pattern: "^(synced|out-of-rotation|writes-stalled|disk-fault)(: .+)?$"}}}
-        "404":
-          description: >
-            The member is draining: keep existing connections and send no new ones. Returned only to proxies, which
-            send the headers X-Galera-Proxy and X-Galera-Proxy-Key.
-          content: {text/plain: {schema: {type: string}}}
         "503":
           description: The member cannot take clients. The health code gives the reason
           content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}
@@ -117,7 +112,7 @@ paths:
                     required: [stalled_secs, blocked_statement, running_statement, lock_holders, lock_holders_confirmed, idle_lock_session_id]
                   lock_wait: {type: object, nullable: true, description: "Like write_stall, for a table lock that has blocked writes for less than 30 s"}
                   client_connections: {type: integer, nullable: true, description: "Number of client sessions, or null outside a primary component"}
-                  proxies: {type: array, items: {type: object, required: [name, writer_index]}, description: Same as GET /v1/proxies}
+                  writer: {type: object, nullable: true, description: "The status from GET /v1/writer, or null in a deployment without proxies"}
                   stall_damping_active: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did so in the last 45 s"}
                   unsupported_tables:
                     type: object
@@ -426,29 +421,47 @@ paths:
         "400": *invalid
         "401": *unauthorized
         "409": *not-evicted
-  /v1/proxies:
+  /v1/writer:
     get:
-      summary: List the proxies that have health-checked this member in the last 5 s
+      summary: Return what this member knows about the writer role
+      parameters:
+        - {name: revision, in: query, schema: {type: integer}, description: Wait for up to 2 s until the status has another revision}
+        - {name: reaches_sql, in: query, schema: {type: boolean}, description: Whether the calling proxy can connect to the member's SQL port}
       responses:
-        "200": &proxies
-          description: One entry for each proxy
+        "200":
+          description: The member's status
           content:
             application/json:
               schema:
-                type: array
-                items:
-                  type: object
-                  required: [name, writer_index, is_draining_member]
-                  properties:
-                    name: {type: string}
-                    writer_index: {type: integer, nullable: true, description: "Instance index of the proxy's writer, or null if it has none"}
-                    is_draining_member: {type: boolean, description: Whether the last health check response made the proxy stop sending new clients here}
+                type: object
+                required: [revision, status]
+                properties:
+                  revision: {type: integer}
+                  status:
+                    type: object
+                    required: [member, phase, term, holder, candidacy, proxy_contact, successor, awaited_rows]
+                    properties:
+                      member: {type: string}
+                      phase: {type: string, enum: [closed, opening, open, closing], description: The writer is the member that is open}
+                      term: {type: integer, nullable: true, description: "Number of the last claim, or null outside the primary component"}
+                      holder: {type: string, nullable: true, description: "The member that made that claim, unless its server has left"}
+                      candidacy: {type: object, nullable: true, description: "How well the member suits the role, or null if it cannot take it"}
+                      awaited_rows: {type: integer}
+                      proxy_contact: {type: string, enum: [lasting, new, lost, lastingly_lost]}
+                      successor: {type: string, nullable: true, description: The member to which this one is handing over}
+        "401": *unauthorized
+        "503": {description: The deployment elects no writer, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+  /v1/writer/closing:
+    post:
+      summary: Announce that the writer is about to close
+      responses:
+        "200": &noted {description: The request was noted, content: {application/json: {schema: {$ref: "#/components/schemas/AcceptedResponse"}}}}
         "401": *unauthorized
   /v1/drain-clients:
     post:
       summary: Start or stop draining this member's clients
       description: >
-        While the member is draining, proxies keep its existing connections and send it no new ones. A drain request
+        A draining member hands over the writer role, and takes it only if no other member does. A drain request
         expires after 10 s unless it is repeated.
       requestBody:
         required: true
@@ -457,32 +470,16 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [draining]
+              required: [draining, operation_id, grace_ms]
               properties:
                 draining: {type: boolean}
-                operation_id: {type: string, format: uuid, nullable: true, description: Identifies the requester. An operation can cancel only its own drain request}
+                operation_id: {type: string, format: uuid, description: Identifies the requester. An operation can cancel only its own drain request}
+                successor: {type: string, nullable: true, description: The member that should become the writer}
+                grace_ms: {type: integer, description: Time that open transactions get to finish}
       responses:
-        "200": *proxies
+        "200": *noted
         "400": *invalid
         "401": *unauthorized
-  /v1/close-sessions:
-    post:
-      summary: Close idle TCP sessions that have no open transaction
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              additionalProperties: false
-              required: [max_session_id]
-              properties:
-                max_session_id: {type: integer, description: Sessions with a higher ID are left open}
-      responses:
-        "200": {description: "The IDs of all TCP sessions, including those that were just closed", content: {application/json: {schema: {type: array, items: {type: integer}}}}}
-        "400": *invalid
-        "401": *unauthorized
-        "409": &sql_failed {description: The SQL connection or statement failed, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
   /v1/definitions:
     post:
       summary: Return digests of this member's definitions, for comparison with other members
@@ -520,7 +517,7 @@ paths:
         "200": {description: Whether this member has the token, content: {application/json: {schema: {type: object, required: [found], properties: {found: {type: boolean}}}}}}
         "400": *invalid
         "401": *unauthorized
-        "409": *sql_failed
+        "409": &sql_failed {description: The SQL connection or statement failed, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
   /v1/data-check/read:
     post:
       summary: Run one read for a data check

@@ -28,12 +28,12 @@ module ClusterSpec
   end
 
   # Like `with_client_load`, and checks for the events that make clients wait for a timeout or a restart: a member that stops other
-  # than gracefully or loses quorum, and a proxy without a healthy member. `ci/bench pauses` measures how long clients do wait.
+  # than gracefully or loses quorum, and a proxy that rejects clients. `ci/bench pauses` measures how long clients do wait.
   def without_outage(what, &block)
     tails = ->(job, file) { lab.instances_with_job(job).map { |i| Lab::LogTail.new(lab.vm(i), file) } }
-    logs = tails.call('mariadb', Lab::LogTail::SUPERVISOR) + tails.call('proxy', 'proxy/haproxy.log')
+    logs = tails.call('mariadb', Lab::LogTail::SUPERVISOR) + tails.call('proxy', 'proxy/galera-proxy.log')
     with_client_load(what, &block)
-    outages = logs.flat_map { |it| it.read.lines }.grep(/ (mariadbd\.crashed|mariadbd\.killed|leave\.isolated|quorum\.lost) |backend members has no server available/)
+    outages = logs.flat_map { |it| it.read.lines }.grep(/ (mariadbd\.crashed|mariadbd\.killed|leave\.isolated|quorum\.lost|proxy\.no_writer) /)
     expect(outages).to eq([]), "#{what}:\n#{outages.join}"
   end
 

@@ -113,7 +113,7 @@ Agent:
   agent.accept_failed: The HTTP server could not accept a connection.
   agent.listening: The agent's HTTP server is ready.
   diagnosis.changed: The cluster diagnosis changed, and a second poll confirmed the change. The level is INFO if the cluster is healthy or new, WARN if it is degraded or recovering, and ERROR otherwise.
-  draining.changed: This member started or stopped draining its clients.
+  draining.changed: This member started or stopped keeping the writer role away from itself.
   eviction.applied: This member evicted a peer's crashed server from the cluster.
   eviction.clear_failed: Galera's evict list could not be cleared, which can stall the next join. The agent retries every second.
   eviction.cleared: The agent cleared Galera's evict list after an eviction.
@@ -127,34 +127,25 @@ Agent:
   maintenance.save_failed: The maintenance file could not be written.
   definitions.comparison_skipped: The agent could not compare the definitions of the members, for example because its member is not Synced. It retries every 5 seconds.
   schema.read_failed: The agent could not read the table definitions, which are needed to find unsupported tables.
-  events.claimed: This member now runs the scheduled event.
-  events.reconcile_failed: The agent could not check or change which scheduled events this member runs. It retries every second, and does not turn the event scheduler on until it succeeds.
-  events.released: This member no longer runs the scheduled event, because another member owns it.
-  events.scheduler_paused: The agent turned the event scheduler off, because the member is outside the primary component.
-  events.scheduler_started: The agent turned the event scheduler on.
+  events.reconcile_failed: The agent could not check or change which scheduled events are enabled on this member. It retries every second.
   events.unrecorded: No member runs the scheduled event, and none knows whether it should run. Enable or disable it with `ALTER EVENT`.
   session.kill_failed: The agent could not kill an idle session that is blocking the cluster.
   session.killed: The agent killed an idle session whose table lock blocked the cluster.
+  writer.closed: This member is no longer the writer.
+  writer.killed: "`mariadbd` was killed, because it had lost quorum and its agent did not make it read-only. This event is in `mariadb.err.log`."
+  writer.opened: This member became the writer.
+  writer.step_failed: The agent could not read, claim or hand over the writer role, and tries again. A single event is normal during a failover.
 
 Proxy:
   proxy.adopted: The proxy took over an HAProxy that was already running.
-  proxy.catch_up_pending: A member cannot take clients as the writer yet, because it has commits to apply, is unhealthy, or does not answer. The proxy repeats the check.
   proxy.full: A port reached its connection limit. New clients wait.
   proxy.full_cleared: A port is below its connection limit again.
   proxy.haproxy_exited: HAProxy exited unexpectedly. monit restarts the proxy.
   proxy.killed: HAProxy did not stop in time and was killed.
-  proxy.peer_down: This proxy has no connection to another proxy, so the two proxies might choose different writers.
-  proxy.peer_up: Another proxy has reconnected.
-  proxy.peers_update_failed: The list of the other proxies' addresses could not be updated.
-  proxy.peers_updated: The list of the other proxies' addresses changed.
+  proxy.no_writer: The proxy reaches no writer. It rejects clients and fails its health check.
   proxy.poll_failed: HAProxy's admin socket did not respond. This event is expected for a short time while HAProxy starts or reloads.
-  proxy.sessions_close_failed: After the writer changed, the proxy could not close sessions that were connected to the wrong member.
-  proxy.sessions_closed: After the writer changed, the proxy closed sessions that were connected to the wrong member.
-  proxy.starting: The proxy is starting HAProxy. The log entry shows the initial writer.
   proxy.stopping: The proxy is stopping HAProxy.
-  proxy.writer: The writer changed. The level is WARN for a failover, and INFO otherwise.
-  proxy.writer_change_failed: The proxy could not change HAProxy's routing, and will try again.
-  proxy.writer_save_failed: The proxy could not save the name of the current writer for use after a restart.
+  proxy.writer: The proxy now sends its clients to this member.
 
 Arbitrator:
   arbitrator.api_failed: The arbitrator's HTTP server stopped. The arbitrator keeps voting.

@@ -25,7 +25,7 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
     next.run(request).await
 }
 
-fn unauthorized_response() -> Response {
+pub(crate) fn unauthorized_response() -> Response {
     let mut response = error_response(StatusCode::UNAUTHORIZED, "a valid user name and password are required");
     response
         .headers_mut()

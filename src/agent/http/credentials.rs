@@ -29,6 +29,12 @@ impl BasicAuthCredentials {
         given.is_some_and(|given| self.0.iter().any(|known| given.ct_eq(known.as_bytes()).into()))
     }
 
+    /// Returns whether the headers have a valid proxy key.
+    pub fn matches_proxy_headers(&self, headers: &HeaderMap) -> bool {
+        let keys = headers.get("x-galera-proxy-key").and_then(|keys| keys.to_str().ok());
+        keys.is_some_and(|keys| self.matches_proxy_key(keys))
+    }
+
     /// Returns whether any of the comma-separated `keys` is a valid proxy key.
     ///
     /// The `haproxy.cfg` template derives the key from the agent password. Proxies must not have the password itself,

@@ -32,7 +32,9 @@ metrics! {
     HEALTH = gauge "mariadb_galera_health" [code]
         "The code label contains the result of this member's health check. The value is always 1.";
     WRITER = gauge "mariadb_galera_writer" []
-        "1 if the proxies send writes to this member, otherwise 0.";
+        "1 if this member is the writer, otherwise 0. Always 0 in a deployment without proxies.";
+    HAS_WRITER = gauge "mariadb_galera_has_writer" []
+        "1 if the cluster had a writer when this agent last polled the members, otherwise 0. Absent without proxies.";
     DIFFERENCES = gauge "mariadb_galera_differences" [kind]
         "Number of differences between the members that this agent knows of. The kind is definition or rows.";
     MEMBER_DIFFERS = gauge "mariadb_galera_member_differs" []

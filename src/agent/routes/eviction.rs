@@ -17,6 +17,8 @@ use crate::http::responses::{JsonBody, error_response};
 use crate::state::AgentState;
 
 pub(crate) async fn handle_prepare(State(agent): State<Arc<AgentState>>, body: JsonBody<EvictionBody>) -> Response {
+    // The crashed server may have been the writer.
+    agent.writer.expect_change();
     run_step(body, move |view| {
         let status = eviction::prepare_eviction(&agent.member_config, view)?;
         log::info("eviction.prepared", &[("gcomm_uuid", &view.my_uuid)]);

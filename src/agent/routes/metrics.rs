@@ -11,7 +11,6 @@ use axum::extract::State;
 use axum::routing::get;
 use consistency::store::ConsistencyRecord;
 use diagnostics::consistency_summary::data_check_result;
-use diagnostics::writer::is_writer;
 use galera::timestamp::Timestamp;
 use host::agent_api::routes;
 use protocol::backup_status::cluster_status::ClusterBackupStatus;
@@ -19,6 +18,7 @@ use protocol::backup_status::member_status::BackupTask;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::health::MemberHealth;
+use protocol::rules::switchover::current_writer;
 use protocol::types::consistency::DifferenceKind;
 use protocol::types::observation::{HostStatus, Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
 use protocol::types::position_status::PositionStatus;
@@ -45,10 +45,7 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
     if let Some(snapshot) = snapshot {
         writer.write(catalog::OBSERVATION_AGE_SECONDS, snapshot.age().as_secs_f64());
         writer.write(catalog::POSITION_AGE_SECONDS, snapshot.position_age().as_secs_f64());
-        if let Ok((own, _)) = agent.member_config.self_and_peers() {
-            let proxies = agent.client_drain.proxy_statuses();
-            writer.write(catalog::WRITER, is_writer(own.index, &snapshot.observation, &proxies));
-        }
+        writer.write(catalog::WRITER, snapshot.observation.is_writer());
         write_observation_metrics(&mut writer, &snapshot.observation, &snapshot.global_status);
         if let Some(cluster_poll) = agent.latest_cluster_poll() {
             write_cluster_metrics(&mut writer, member, &cluster_poll);
@@ -223,6 +220,9 @@ fn write_cluster_metrics(writer: &mut MetricsWriter, member: &str, cluster_poll:
     let warnings: BTreeSet<String> = diagnosis.warnings.iter().map(|warning| warning.code().to_string()).collect();
     for code in &warnings {
         writer.write_labeled(catalog::WARNING, &[code], 1);
+    }
+    if cluster_poll.peers.iter().any(|peer| peer.observation().is_some_and(|o| o.writer.is_some())) {
+        writer.write(catalog::HAS_WRITER, current_writer(&cluster_poll.peers).is_some());
     }
     writer.write(catalog::MEMBERS_REACHABLE, cluster_poll.reachable_count as f64);
     writer.write(catalog::DIAGNOSIS_AGE_SECONDS, cluster_poll.polled_at.elapsed().as_secs_f64());

@@ -1,7 +1,6 @@
 //! The handlers of the agent's routes.
 
 pub mod cf_status;
-pub mod client_drain;
 pub mod commands;
 pub mod dashboard;
 pub mod data_check;
@@ -12,3 +11,4 @@ pub mod maintenance;
 pub mod metrics;
 pub mod observation;
 pub mod relay;
+pub mod writer;

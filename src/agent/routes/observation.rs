@@ -9,7 +9,6 @@ use axum::response::{IntoResponse, Response};
 use host::agent_api::routes;
 use protocol::types::observation::Observation;
 
-use crate::client_drain;
 use crate::http::connections::ConnectionAuth;
 use crate::http::responses::{error_response, json_response};
 use crate::snapshot::OBSERVATION_TIMED_OUT;
@@ -24,7 +23,7 @@ pub(crate) async fn handle_health(
     headers: HeaderMap,
 ) -> Response {
     // A proxy may keep its connection for the next check. This gives no access: each request is authorized separately.
-    if client_drain::has_proxy_key(&headers, &agent.credentials) {
+    if agent.credentials.matches_proxy_headers(&headers) {
         connection.mark_authenticated();
     }
     let identity = [(routes::INSTANCE_ID_HEADER, agent.instance_id.as_str())];
@@ -35,12 +34,8 @@ pub(crate) async fn handle_health(
     }
     let health = match agent.latest_snapshot().filter(|_| query.as_deref() == Some(routes::QUERY_CURRENT)) {
         Some(snapshot) => agent.health().unhealthy_if_lagging(snapshot.observation.wsrep.as_ref()),
-        None => agent.health_for_request(&headers),
+        None => agent.health(),
     };
-    // With `http-check disable-on-404`, HAProxy keeps existing connections and sends no new ones.
-    if agent.client_drain.on_health_check(&headers, &agent.credentials, health.healthy) {
-        return (StatusCode::NOT_FOUND, identity, "draining").into_response();
-    }
     let status = if health.healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if !agent.credentials.matches_headers(&headers) {
         return (status, identity, health.state.code()).into_response();

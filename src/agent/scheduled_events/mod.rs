@@ -1,44 +1,43 @@
-//! Runs each scheduled event on one member.
+//! Enables the scheduled events on the writer. [`crate::writer`] runs the event scheduler on that member only.
 //!
 //! `mysql.event` is not row-replicated. Only the member that executed `CREATE EVENT` or `ALTER EVENT` knows whether the
 //! event is enabled, and an SST overwrites that. Each agent therefore publishes what it knows to a replicated table,
-//! and adjusts its member's statuses to that table. `mariadbd` starts with the scheduler off, and the agent turns it
-//! on only after this adjustment.
+//! and adjusts its member's statuses to that table.
 
 mod rules;
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use host::config::MemberConfig;
-use host::files::{read_if_exists, write_atomically};
 use host::log;
 use host::sql::{self, LossyUtf8Column, quote_identifier, quote_literal};
 use mysql::Conn;
 use mysql::prelude::Queryable;
+use protocol::types::writer::WriterStatus;
+use tokio::sync::watch;
 
 use self::rules::{EventAction, EventRecord, EventStatus, LocalEvent, decide_event_action};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay before a member claims an event or reports it as unrecorded. It gives the previous owner time to pause its
-/// scheduler, and a member that executed `DISABLE` time to publish it.
-const TAKEOVER_DELAY: Duration = Duration::from_secs(5);
+/// Time that the member which executed `CREATE EVENT` or `ALTER EVENT` gets to publish the status.
+const PUBLISH_DELAY_SECS: u64 = 5;
 const RECORDS_TABLE: &str = "mariadb_galera.scheduled_events";
-/// File in the run directory that identifies the `mariadbd` whose scheduler the agent has turned on. If that
-/// scheduler is off, an operator turned it off.
-const STARTED_MARKER: &str = "event-scheduler-started";
 
 /// Identifies a scheduled event by database, name and creation time. The time distinguishes an event from a dropped one
 /// of the same name.
 type EventKey = (String, String, u64);
 
 /// Starts the thread that manages this member's events, unless the `event_scheduler` property is false.
-pub fn spawn_event_reconciler(config: &MemberConfig) -> std::io::Result<()> {
+pub fn spawn_event_reconciler(
+    config: &MemberConfig,
+    writer: watch::Receiver<Option<WriterStatus>>,
+) -> std::io::Result<()> {
     if !config.event_scheduler {
         return Ok(());
     }
-    let mut reconciler = EventReconciler { config: config.clone(), delayed: BTreeMap::new() };
+    let mut reconciler = EventReconciler { config: config.clone(), writer, reported: BTreeSet::new() };
     let run = move || {
         let mut last_failure = None;
         loop {
@@ -53,17 +52,11 @@ pub fn spawn_event_reconciler(config: &MemberConfig) -> std::io::Result<()> {
     std::thread::Builder::new().name("events".into()).spawn(run).map(drop)
 }
 
-/// An action that waits for [`TAKEOVER_DELAY`].
-struct DelayedAction {
-    action: EventAction,
-    modified: u64,
-    due_since: Instant,
-    reported: bool,
-}
-
 struct EventReconciler {
     config: MemberConfig,
-    delayed: BTreeMap<EventKey, DelayedAction>,
+    writer: watch::Receiver<Option<WriterStatus>>,
+    /// The events that have been reported as unrecorded.
+    reported: BTreeSet<EventKey>,
 }
 
 impl EventReconciler {
@@ -75,80 +68,20 @@ impl EventReconciler {
         Ok(connection)
     }
 
-    /// Returns a text that changes whenever the scheduler is reset to off: when `mariadbd` starts, and when
-    /// `mariadb-upgrade` has run (`SET GLOBAL event_scheduler = ORIGINAL`). Returns `None` if `mariadbd` is stopped.
-    fn identify_server_run(&self) -> Option<String> {
-        let modified = |path: &std::path::Path| path.metadata().and_then(|metadata| metadata.modified()).ok();
-        let server = &self.config.mariadb;
-        let upgraded = ["mysql_upgrade_info", "mariadb_upgrade_info"].map(|name| modified(&server.data_dir.join(name)));
-        Some(format!("{:?} {upgraded:?}", modified(&server.socket)?))
-    }
-
     fn poll(&mut self) -> Result<()> {
-        let previously_delayed = std::mem::take(&mut self.delayed);
-        let Some(server_run) = self.identify_server_run() else { return Ok(()) };
+        let Some(writer) = self.writer.borrow().clone().filter(|status| status.term.is_some()) else { return Ok(()) };
         let mut connection = self.connect().context("could not connect to mariadbd")?;
-        let marker = self.config.paths.run_dir.join(STARTED_MARKER);
-        let mut is_on = |statement: &str| {
-            sql::query_name_value_pairs(&mut connection, statement).map(|rows| rows.iter().any(|(_, v)| v == "ON"))
-        };
-        if !is_on("SHOW GLOBAL STATUS LIKE 'wsrep_ready'")? {
-            // Another member may take over while this one is outside the primary component.
-            if is_on("SHOW GLOBAL VARIABLES LIKE 'event_scheduler'")? {
-                write_atomically(&marker, b"", 0o640)?;
-                connection.query_drop("SET GLOBAL event_scheduler = OFF")?;
-                log::info("events.scheduler_paused", &[]);
-            }
-            return Ok(());
-        }
-        self.reconcile(&mut connection, previously_delayed)?;
-        if read_if_exists(&marker)?.as_ref() != Some(&server_run) {
-            connection.query_drop("SET GLOBAL event_scheduler = ON")?;
-            write_atomically(&marker, server_run.as_bytes(), 0o640)?;
-            log::info("events.scheduler_started", &[]);
-        }
-        Ok(())
-    }
-
-    fn reconcile(&mut self, connection: &mut Conn, mut previous: BTreeMap<EventKey, DelayedAction>) -> Result<()> {
         connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
         // Records first: the event of every record that was read is then visible too, unless it was dropped.
-        let mut records = read_records(connection).context("could not read the event records")?;
-        let events = read_events(connection).context("could not read mysql.event")?;
-        let view: Vec<String> = if events.is_empty() {
-            Vec::new()
-        } else {
-            connection.query("SELECT node_name FROM mysql.wsrep_cluster_members")?
-        };
-        let me = self.config.instance.clone();
-        for (key, event) in events {
+        let mut records = read_records(&mut connection).context("could not read the event records")?;
+        for (key, event) in read_events(&mut connection).context("could not read mysql.event")? {
             let record = records.remove(&key);
-            let Some(action) = decide_event_action(event, record.as_ref(), &me, &view) else { continue };
-            let name = format!("{}.{}", key.0, key.1);
-            if matches!(action, EventAction::Claim | EventAction::ReportUnrecorded) {
-                let mut delayed = previous
-                    .remove(&key)
-                    .filter(|delayed| delayed.action == action && delayed.modified == event.modified)
-                    .unwrap_or(DelayedAction {
-                        action,
-                        modified: event.modified,
-                        due_since: Instant::now(),
-                        reported: false,
-                    });
-                let is_due = delayed.due_since.elapsed() >= TAKEOVER_DELAY;
-                if is_due && action == EventAction::ReportUnrecorded && !std::mem::replace(&mut delayed.reported, true)
-                {
-                    log::warn("events.unrecorded", &[("name", &name)]);
-                }
-                self.delayed.insert(key.clone(), delayed);
-                if !is_due {
-                    continue;
-                }
+            if let Some(action) = decide_event_action(event, record.as_ref(), &self.config.instance, writer.is_open()) {
+                self.execute(&mut connection, action, &key, event)
+                    .with_context(|| format!("could not update event {}.{}", key.0, key.1))?;
             }
-            self.execute(connection, action, &key, event, record.as_ref())
-                .with_context(|| format!("could not update event {name}"))?;
         }
-        for (key, _) in records.iter().filter(|(_, record)| record.owner == me) {
+        for key in records.keys().filter(|_| writer.is_open()) {
             connection.query_drop(format!(
                 "DELETE FROM {RECORDS_TABLE} WHERE {} AND created = {}",
                 match_name(key),
@@ -158,44 +91,23 @@ impl EventReconciler {
         Ok(())
     }
 
-    fn execute(
-        &self,
-        connection: &mut Conn,
-        action: EventAction,
-        key: &EventKey,
-        event: LocalEvent,
-        record: Option<&EventRecord>,
-    ) -> Result<()> {
-        let (me, name) = (quote_literal(&self.config.instance), format!("{}.{}", key.0, key.1));
-        match (action, record) {
-            (EventAction::Publish, _) => connection.query_drop(format!(
-                "REPLACE INTO {RECORDS_TABLE} VALUES ({}, {}, {}, {}, {}, {me})",
+    fn execute(&mut self, connection: &mut Conn, action: EventAction, key: &EventKey, event: LocalEvent) -> Result<()> {
+        match action {
+            EventAction::Publish => connection.query_drop(format!(
+                "REPLACE INTO {RECORDS_TABLE} VALUES ({}, {}, {}, {}, {}, {})",
                 quote_literal(&key.0),
                 quote_literal(&key.1),
                 key.2,
                 event.modified,
                 event.status == EventStatus::Enabled,
+                quote_literal(&self.config.instance),
             ))?,
-            (EventAction::Release, _) => {
-                self.set_local_status(key, event, "DISABLE ON SLAVE")?;
-                log::info("events.released", &[("name", &name)]);
+            EventAction::DisableLocally => self.set_local_status(key, event, "DISABLE ON SLAVE")?,
+            EventAction::EnableLocally => self.set_local_status(key, event, "ENABLE")?,
+            EventAction::ReportUnrecorded if self.reported.insert(key.clone()) => {
+                log::warn("events.unrecorded", &[("name", &format!("{}.{}", key.0, key.1))]);
             }
-            (EventAction::Claim, Some(record)) => {
-                // Of several members that claim at once, one wins. The others match no row or fail certification.
-                connection.query_drop(format!(
-                    "UPDATE {RECORDS_TABLE} SET owner = {me}, modified = {} WHERE {} AND enabled AND owner = {} AND modified = {}",
-                    event.modified,
-                    match_name(key),
-                    quote_literal(&record.owner),
-                    record.modified,
-                ))?;
-                let is_owner = |record: &EventRecord| record.enabled && record.owner == self.config.instance;
-                if read_records(connection)?.get(key).is_some_and(is_owner) {
-                    self.set_local_status(key, event, "ENABLE")?;
-                    log::info("events.claimed", &[("name", &name), ("previous_owner", &record.owner)]);
-                }
-            }
-            (EventAction::Claim | EventAction::ReportUnrecorded, _) => {}
+            EventAction::ReportUnrecorded => {}
         }
         Ok(())
     }
@@ -238,38 +150,46 @@ fn match_name((database, name, _): &EventKey) -> String {
 fn read_records(connection: &mut Conn) -> Result<BTreeMap<EventKey, EventRecord>> {
     const ER_NO_SUCH_TABLE: u16 = 1146;
     let mut records = BTreeMap::new();
-    let rows: Vec<mysql::Row> =
-        match connection.query(format!("SELECT db, name, created, modified, enabled, owner FROM {RECORDS_TABLE}")) {
-            Err(mysql::Error::MySqlError(error)) if error.code == ER_NO_SUCH_TABLE => {
-                connection.query_drop(format!(
-                    "CREATE TABLE IF NOT EXISTS {RECORDS_TABLE} (db VARCHAR(64), name VARCHAR(64), \
+    let rows: Vec<mysql::Row> = match connection
+        .query(format!("SELECT db, name, created, modified, enabled, recorded_by FROM {RECORDS_TABLE}"))
+    {
+        Err(mysql::Error::MySqlError(error)) if error.code == ER_NO_SUCH_TABLE => {
+            connection.query_drop(format!(
+                "CREATE TABLE IF NOT EXISTS {RECORDS_TABLE} (db VARCHAR(64), name VARCHAR(64), \
                      created BIGINT UNSIGNED NOT NULL, modified BIGINT UNSIGNED NOT NULL, enabled BOOL NOT NULL, \
-                     owner VARCHAR(255) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB COLLATE utf8mb4_bin"
-                ))?;
-                Vec::new()
-            }
-            rows => rows?,
-        };
+                     recorded_by VARCHAR(255) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB COLLATE utf8mb4_bin"
+            ))?;
+            Vec::new()
+        }
+        rows => rows?,
+    };
     for row in rows {
-        let (LossyUtf8Column(database), LossyUtf8Column(name), created, modified, enabled, LossyUtf8Column(owner)) =
-            mysql::from_row_opt(row)?;
-        records.insert((database, name, created), EventRecord { enabled, modified, owner });
+        let (
+            LossyUtf8Column(database),
+            LossyUtf8Column(name),
+            created,
+            modified,
+            enabled,
+            LossyUtf8Column(recorded_by),
+        ) = mysql::from_row_opt(row)?;
+        records.insert((database, name, created), EventRecord { enabled, modified, recorded_by });
     }
     Ok(records)
 }
 
 fn read_events(connection: &mut Conn) -> mysql::Result<Vec<(EventKey, LocalEvent)>> {
-    type EventRow = (LossyUtf8Column, LossyUtf8Column, u64, u64, String, bool);
+    type EventRow = (LossyUtf8Column, LossyUtf8Column, u64, u64, String, bool, u64);
     connection.query_map(
         "SELECT db, name, IFNULL(UNIX_TIMESTAMP(created), 0), IFNULL(UNIX_TIMESTAMP(modified), 0), status, \
-         IFNULL(COALESCE(execute_at, ends) <= UTC_TIMESTAMP(), 0) FROM mysql.event",
-        |(database, name, created, modified, status, expired): EventRow| {
+         IFNULL(COALESCE(execute_at, ends) <= UTC_TIMESTAMP(), 0), UNIX_TIMESTAMP() FROM mysql.event",
+        |(database, name, created, modified, status, expired, now): EventRow| {
             let status = match status.as_str() {
                 "ENABLED" => EventStatus::Enabled,
                 "DISABLED" => EventStatus::Disabled,
                 _ => EventStatus::SlavesideDisabled,
             };
-            ((database.0, name.0, created), LocalEvent { status, modified, expired })
+            let is_settled = now.abs_diff(modified) >= PUBLISH_DELAY_SECS;
+            ((database.0, name.0, created), LocalEvent { status, modified, is_settled, expired })
         },
     )
 }

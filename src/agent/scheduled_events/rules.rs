@@ -14,84 +14,96 @@ pub struct LocalEvent {
     pub status: EventStatus,
     /// Unix time of the last `CREATE EVENT` or `ALTER EVENT`, which is the same on all members.
     pub modified: u64,
+    /// Whether the member that executed that statement has had time to publish the status.
+    pub is_settled: bool,
     /// Whether the event's `AT` or `ENDS` time has passed.
     pub expired: bool,
 }
 
-/// The replicated record of whether an event should run, and on which member.
+/// The replicated record of whether an event should run.
 #[derive(Debug, Clone)]
 pub struct EventRecord {
     pub enabled: bool,
     /// [`LocalEvent::modified`] when the record was written.
     pub modified: u64,
-    pub owner: String,
+    pub recorded_by: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventAction {
-    /// Record the local status, with this member as the owner.
+    /// Record the local status.
     Publish,
-    /// Stop running the event on this member.
-    Release,
-    /// Become the owner and enable the event, once this action has been due for the takeover delay.
-    Claim,
-    /// Warn that no member has recorded the event, once this action has been due for the takeover delay.
+    /// Disable the event on this member only, so that it does not run again when this member becomes the writer.
+    DisableLocally,
+    EnableLocally,
+    /// Warn that no member has recorded the event.
     ReportUnrecorded,
 }
 
-/// Decides what member `me` must do about one scheduled event. `view` names the members of the primary component.
+/// Decides what member `me` must do about one scheduled event.
 pub fn decide_event_action(
     event: LocalEvent,
     record: Option<&EventRecord>,
     me: &str,
-    view: &[String],
+    is_writer: bool,
 ) -> Option<EventAction> {
     let Some(record) = record else {
         return match event.status {
-            EventStatus::SlavesideDisabled => (!event.expired).then_some(EventAction::ReportUnrecorded),
+            EventStatus::SlavesideDisabled => {
+                (!event.expired && event.is_settled).then_some(EventAction::ReportUnrecorded)
+            }
             EventStatus::Enabled | EventStatus::Disabled => Some(EventAction::Publish),
         };
     };
-    let (is_newer, is_owner) = (event.modified > record.modified, record.owner == me);
+    let is_newer = event.modified > record.modified;
+    let was_enabled_again_here = record.recorded_by == me && !record.enabled;
+    let should_run = is_writer && record.enabled;
     match event.status {
         // DISABLED is never stale: a later ENABLE on another member would have replaced it.
         EventStatus::Disabled => (record.enabled || is_newer).then_some(EventAction::Publish),
-        EventStatus::Enabled if is_newer || (is_owner && !record.enabled) => Some(EventAction::Publish),
-        EventStatus::Enabled => (!is_owner).then_some(EventAction::Release),
-        // The previous owner may already have run an expired event.
+        EventStatus::Enabled if is_newer || was_enabled_again_here => Some(EventAction::Publish),
+        EventStatus::Enabled => (!should_run).then_some(EventAction::DisableLocally),
+        // The previous writer may already have run an expired event.
         EventStatus::SlavesideDisabled => {
-            (record.enabled && !event.expired && (is_owner || !view.contains(&record.owner)))
-                .then_some(EventAction::Claim)
+            (should_run && event.is_settled && !event.expired).then_some(EventAction::EnableLocally)
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::EventAction::{Claim, Publish, Release, ReportUnrecorded};
+    use super::EventAction::{DisableLocally, EnableLocally, Publish, ReportUnrecorded};
     use super::EventStatus::{Disabled, Enabled, SlavesideDisabled};
     use super::*;
 
     #[test]
-    fn only_the_owner_runs_an_enabled_event() {
-        let view = ["me".to_owned(), "peer".to_owned()];
-        for (case, status, modified, expired, record, expected) in [
-            ("created here", Enabled, 1, false, None, Some(Publish)),
-            ("created disabled", Disabled, 1, false, None, Some(Publish)),
-            ("intent unknown", SlavesideDisabled, 1, false, None, Some(ReportUnrecorded)),
-            ("running here", Enabled, 1, false, Some((true, "me")), None),
-            ("running on a peer", SlavesideDisabled, 1, false, Some((true, "peer")), None),
-            ("copied by an SST", Enabled, 1, false, Some((true, "peer")), Some(Release)),
-            ("enabled here later", Enabled, 2, false, Some((false, "peer")), Some(Publish)),
-            ("disabled in the same second", Disabled, 1, false, Some((true, "peer")), Some(Publish)),
-            ("owner lost its disk", SlavesideDisabled, 1, false, Some((true, "me")), Some(Claim)),
-            ("owner left", SlavesideDisabled, 1, false, Some((true, "gone")), Some(Claim)),
-            ("owner left, disabled", SlavesideDisabled, 1, false, Some((false, "gone")), None),
-            ("owner left, expired", SlavesideDisabled, 1, true, Some((true, "gone")), None),
+    fn only_the_writer_runs_an_enabled_event() {
+        let event = |status| LocalEvent { status, modified: 1, is_settled: true, expired: false };
+        let inactive = event(SlavesideDisabled);
+        for (case, event, record, is_writer, expected) in [
+            ("created here", event(Enabled), None, true, Some(Publish)),
+            ("created disabled", event(Disabled), None, false, Some(Publish)),
+            ("intent unknown", inactive, None, true, Some(ReportUnrecorded)),
+            ("running here", event(Enabled), Some((true, "peer")), true, None),
+            ("running on the writer", inactive, Some((true, "me")), false, None),
+            ("a former writer", event(Enabled), Some((true, "me")), false, Some(DisableLocally)),
+            (
+                "enabled here later",
+                LocalEvent { modified: 2, ..event(Enabled) },
+                Some((false, "peer")),
+                false,
+                Some(Publish),
+            ),
+            ("enabled in the same second", event(Enabled), Some((false, "me")), true, Some(Publish)),
+            ("disabled in the same second", event(Disabled), Some((true, "peer")), false, Some(Publish)),
+            ("a late record disables it", event(Enabled), Some((false, "peer")), true, Some(DisableLocally)),
+            ("a new writer", inactive, Some((true, "peer")), true, Some(EnableLocally)),
+            ("just altered on a peer", LocalEvent { is_settled: false, ..inactive }, Some((true, "peer")), true, None),
+            ("a new writer, disabled", inactive, Some((false, "peer")), true, None),
+            ("a new writer, expired", LocalEvent { expired: true, ..inactive }, Some((true, "peer")), true, None),
         ] {
-            let record = record.map(|(enabled, owner)| EventRecord { enabled, modified: 1, owner: owner.into() });
-            let event = LocalEvent { status, modified, expired };
-            assert_eq!(decide_event_action(event, record.as_ref(), "me", &view), expected, "{case}");
+            let record = record.map(|(enabled, by)| EventRecord { enabled, modified: 1, recorded_by: by.into() });
+            assert_eq!(decide_event_action(event, record.as_ref(), "me", is_writer), expected, "{case}");
         }
     }
 }

@@ -56,7 +56,6 @@ struct BackupDaemonState {
     list_failure: Option<BackupTaskFailure>,
     /// Describes the files that failed authentication in the last listing.
     authentication_failure: Option<BackupTaskFailure>,
-    is_writer: bool,
     archive_state: BinlogArchiveState,
     /// The instant before which all committed transactions have been archived.
     archived_until: Option<Instant>,
@@ -215,7 +214,6 @@ impl BackupDaemon<'_> {
             running_task,
             last_finished_task,
             tasks_in_backoff: backing_off,
-            is_writer: state.is_writer,
             backups: backups.iter().enumerate().filter(is_reported).map(summarize).collect(),
             recovery_window: window
                 .filter(|_| backups.iter().any(|entry| ends_window(entry) && usable(entry)))

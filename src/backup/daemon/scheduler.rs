@@ -8,7 +8,6 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use galera::timestamp::Timestamp;
-use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::processes::child_command::own_program_command;
 use host::{clock, log, sql};
 use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure};
@@ -62,8 +61,6 @@ impl BackupDaemon<'_> {
             }
             version = version.or_else(|| prepared_datadir::installed_server_version(self.context).ok());
             self.lock_state().server_version.clone_from(&version);
-            let writer = is_local_member_proxy_writer(&self.context.member);
-            self.lock_state().is_writer = writer;
             let task = self
                 .poll_repository(&mut segments)
                 .filter(|_| idle)

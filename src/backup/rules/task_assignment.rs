@@ -47,12 +47,10 @@ fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: Ba
         (status.running_task == Some(task), data, !is_busy, !status.tasks_in_backoff.contains(&task))
     };
     let is_donor = |observation: &Observation| observation.process.as_ref().is_some_and(|status| status.has_sst_script);
-    let is_writer =
-        |observation: &Observation| observation.host.backup_status.as_ref().is_some_and(|status| status.is_writer);
     candidates
         .max_by_key(|observation| {
             let status = observation.host.backup_status.as_deref();
-            (status.map(|status| rank(observation, status)), !is_donor(observation), !is_writer(observation))
+            (status.map(|status| rank(observation, status)), !is_donor(observation), !observation.is_writer())
         })
         .map(|observation| observation.member.name.as_str())
 }

@@ -302,7 +302,7 @@ fn backup_source_is_the_last_healthy_idle_member() {
             "the last member lacks a table",
         ),
         (
-            cluster_with_third(with_backup_status(2, |item| item.is_writer = true)),
+            cluster_with_third(synced(2).with(|o| o.writer = Some(protocol::fixtures::writer_status(2, Some(2))))),
             Ok("mysql/1"),
             "the last member is the writer",
         ),

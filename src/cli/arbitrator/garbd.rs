@@ -74,7 +74,7 @@ impl GarbdProcess {
         let child = external_command(&config.garbd.program)
             .arg(format!("--address=gcomm://{}", members.collect::<Vec<_>>().join(",")))
             .arg(format!("--group={group}"))
-            .arg(format!("--name={}", config.instance))
+            .arg(format!("--name={}", galera::node_name::node_name_of(&config.instance)))
             .arg(format!("--options={}", config.garbd.options))
             .arg(format!("--workdir={}", config.run_dir.display()))
             .current_dir(&config.run_dir)

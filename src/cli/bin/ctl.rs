@@ -79,8 +79,8 @@ enum CtlSubcommand {
     Sql(SqlArgs),
     /// Make another member the writer
     ///
-    /// The proxies send new connections to the new writer. Running transactions are given time to finish before their
-    /// connections are closed.
+    /// Open transactions are given time to finish. Then the old writer ends all application sessions, and the new writer
+    /// opens.
     #[command(after_help = examples(&[
         ("Make mysql/1 the writer", "galera-ctl switchover mysql/1"),
         ("Give running transactions a minute", "galera-ctl switchover mysql/1 --wait 1m"),

@@ -18,6 +18,7 @@ use supervisor::bosh_hooks::leave_gate::LeaveGate;
 use supervisor::bosh_hooks::{leave_refusal, post_deploy, post_start, post_stop, unconfigured};
 use supervisor::deploy_checks::cluster_name_check::check_cluster_name;
 use supervisor::deploy_checks::option_check::{self, ensure_my_cnf_valid_for_11_8};
+use supervisor::view_change;
 
 /// Runs a BOSH lifecycle hook of the mariadb job.
 ///
@@ -45,6 +46,8 @@ enum BoshHook {
     PreStop,
     /// Verify that all of this member's processes have exited
     PostStop,
+    /// Keep a former writer from rejoining while it accepts writes; run by mariadbd, not by BOSH
+    QuorumLost,
 }
 
 pub fn main() -> ExitCode {
@@ -87,6 +90,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         BoshHook::PostDeploy => post_deploy::run_post_deploy(&config),
         BoshHook::PreStop => run_pre_stop(&config),
         BoshHook::PostStop => post_stop::run_post_stop(&config),
+        BoshHook::QuorumLost => view_change::ensure_server_closed(&config).map(|()| ProgramExit::Done),
     }
 }
 

@@ -14,17 +14,14 @@ use host::program::unconfigured_job::UnconfiguredJob;
 use host::{config, log};
 use protocol::exit_codes::ProgramExit;
 use proxy::config::ProxyConfig;
-use proxy::peer_acl::PeerAclUpdater;
 use proxy::{haproxy, lifecycle, supervisor};
 
 /// Time allowed for `--stop`. Covers stopping HAProxy, including the escalation to SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Runs HAProxy, which sends all clients to one member (the writer) and fails over if that member is unhealthy.
+/// Runs HAProxy, and makes it send all clients to the member that the cluster has chosen as its writer.
 ///
-/// galera-proxy keeps the writer across restarts, asks the other proxies for theirs, and disconnects clients that
-/// remain on another member. If galera-proxy is killed with SIGKILL, HAProxy keeps running and is adopted at the next
-/// start.
+/// If galera-proxy is killed with SIGKILL, HAProxy keeps running and is adopted at the next start.
 ///
 /// Exit codes: 0 done; 1 failed, or HAProxy exited; 2 invalid arguments or configuration, nothing was changed.
 #[derive(Parser)]
@@ -44,7 +41,7 @@ struct Args {
     /// Wait until the proxy's health port answers, then for the startup delay that lets a load balancer notice
     #[arg(long, group = "action")]
     await_start: bool,
-    /// Exit 0 if this proxy has a healthy member to send clients to, otherwise 1; used by BOSH DNS
+    /// Exit 0 if this proxy reaches the writer, or is waiting for a handover, otherwise 1; used by BOSH DNS
     #[arg(long, group = "action")]
     healthy: bool,
     /// Arguments that the BOSH agent passes to drain hooks; only logged
@@ -72,7 +69,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         startup_setup::drop_privileges(&config.user)?;
     }
     if arguments.healthy {
-        return Ok(if lifecycle::has_healthy_member(&config) { ProgramExit::Done } else { ProgramExit::Failed });
+        return Ok(if lifecycle::is_healthy(&config) { ProgramExit::Done } else { ProgramExit::Failed });
     }
     if arguments.await_start {
         println!("{}", lifecycle::wait_for_startup(&config)?);
@@ -85,7 +82,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     Daemon::reset_priority_and_session();
     open_file_limit::raise_limit_or_warn(config.open_files)?;
     let required_paths = PathsToPrepare {
-        directories: vec![&config.run_dir, &config.log_dir, &config.data_dir],
+        directories: vec![&config.run_dir, &config.log_dir],
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.daemon.config],
     };
@@ -97,12 +94,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         println!("{}", lifecycle::reload(&config)?);
         return Ok(ProgramExit::Done);
     }
-    // HAProxy does not start without the writer map and the peer ACL file.
-    if !config.writer_map_path().exists() {
-        supervisor::save_writer_id(&config, None)?;
-    }
     if arguments.prepare {
-        PeerAclUpdater::resolve_and_write(&config)?;
         haproxy::validate_config(&config)?;
         return Ok(ProgramExit::Done);
     }

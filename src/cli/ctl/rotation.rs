@@ -3,7 +3,6 @@
 use anyhow::Result;
 use clap::Subcommand;
 use host::agent_api::client::AgentClient;
-use host::agent_api::proxy_drain::{fetch_proxy_statuses, with_members_draining};
 use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::examples;
@@ -52,21 +51,7 @@ impl MemberSubcommand {
         if let Err(reason) = switchover::choose_switchover_target(&local.name, &peers) {
             return Ok(print_refusal(&reason));
         }
-        let sql_is_open = peers.iter().any(|peer| {
-            peer.member == *local && peer.observation().is_some_and(|observation| observation.wsrep.is_some())
-        });
-        // Drain only behind this release's proxies. Otherwise a disconnected client would just reconnect to this
-        // member.
-        if sql_is_open
-            && !out_of_rotation::is_out_of_rotation(&config.paths.state_dir)
-            && !fetch_proxy_statuses(&client, local)?.is_empty()
-        {
-            with_members_draining(&client, &[local], || {
-                grace.drain_clients(config, local).and_then(|()| set_out(true))
-            })?;
-        } else {
-            set_out(true)?;
-        }
+        grace.with_clients_drained(config, local, None, || set_out(true))?;
         print_line!(
             "{} is out of rotation, even after a restart. It still replicates and votes.\n\
              It gets clients only if no other member is available. To undo this:\n  \

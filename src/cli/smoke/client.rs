@@ -18,8 +18,8 @@ pub struct SmokeSession {
     database: String,
     table: String,
     token: String,
-    /// `wsrep_node_name` of the member that serves this connection.
-    pub node_name: String,
+    /// The member that serves this connection.
+    pub member: String,
 }
 
 impl SmokeSession {
@@ -54,7 +54,7 @@ impl SmokeSession {
             database: config.database.clone(),
             table: format!("{}.{}", quote_identifier(&config.database), quote_identifier(&format!("smoke_{token}"))),
             token: token.to_owned(),
-            node_name: served_by.unwrap_or_default(),
+            member: galera::node_name::instance_of(&served_by.unwrap_or_default()),
         })
     }
 

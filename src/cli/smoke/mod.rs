@@ -48,7 +48,7 @@ fn check_endpoint(config: &SmokeConfig, endpoint: &SqlEndpoint) -> (Vec<String>,
         Ok(session) => session,
         Err(e) => return (vec![failure_line(endpoint, &e)], 1 + config.members.len(), None),
     };
-    let (served_by, elapsed_ms) = (session.node_name.clone(), started_at.elapsed().as_millis());
+    let (served_by, elapsed_ms) = (session.member.clone(), started_at.elapsed().as_millis());
     let mut lines = vec![format!("{endpoint}: test row written and read back on {served_by} in {elapsed_ms} ms")];
     let mut failed = 0;
     for member in &config.members {

@@ -175,7 +175,9 @@ pub enum AutomaticAction {
     KeepWriter(Option<String>),
     /// The joining members finish their state transfer and catch up without an operator.
     FinishJoin,
-    /// The proxies fail over from these members, whose health check fails because their writes are blocked.
+    /// The agents keep trying to elect a writer.
+    ElectWriter,
+    /// These members lose their clients, because their writes are blocked and their health check fails.
     DivertClients(Vec<String>),
     /// A recovery is already running and continues.
     RecoveryInProgress(BootstrapWaitReason),
@@ -212,10 +214,13 @@ impl AutomaticAction {
                 "nothing is repaired automatically, and the writer{} is not moved; `galera-ctl switchover` moves it",
                 writer.as_ref().map_or(String::new(), |name| format!(" ({name})"))
             ),
+            AutomaticAction::ElectWriter => {
+                "a healthy member becomes the writer once the old writer has closed and the member has caught up".into()
+            }
             AutomaticAction::FinishJoin => "the join continues, and needs no operator".into(),
             AutomaticAction::DivertClients(names) => format!(
-                "once writes have been blocked for 30 s, the proxies close their sessions on {} and fail over. That \
-                 also releases any lock that those sessions hold",
+                "once writes have been blocked for 30 s, the clients of {} move to another member. That also releases \
+                 any lock that their sessions hold",
                 format_names(names)
             ),
             AutomaticAction::RecoveryInProgress(action @ BootstrapWaitReason::MembersBusy(_)) => {
@@ -315,6 +320,8 @@ pub enum OperatorStep {
     /// Start these instances with BOSH. Their VMs are up, but none of their jobs is running.
     StartInstances(Vec<String>),
     StartAllJobs,
+    /// Find out which agent keeps the writer role from moving.
+    CheckWriterElection,
     /// Kill the sessions whose locks block writes on a member. The IDs are empty if the holder is not known for certain.
     EndLockHolders {
         member: String,
@@ -415,7 +422,9 @@ impl OperatorStep {
                 let bootstrap = format!("{BOOTSTRAP_COMMAND} {other} --accept-missing {member}");
                 chain_on_each(std::slice::from_ref(member), &[&bootstrap, ABANDON_DATA_COMMAND])
             }
-            OperatorStep::FinishRestore(_) | OperatorStep::UndoRestore(_) => Vec::new(),
+            OperatorStep::FinishRestore(_) | OperatorStep::UndoRestore(_) | OperatorStep::CheckWriterElection => {
+                Vec::new()
+            }
             OperatorStep::DefaultForCode(_)
             | OperatorStep::FixAgentSettings(_)
             | OperatorStep::DiagnoseAgain
@@ -464,6 +473,10 @@ impl fmt::Display for OperatorStep {
             OperatorStep::EndLockHolders { member, .. } => {
                 write!(f, "on {member}, end the session that holds the lock")
             }
+            OperatorStep::CheckWriterElection => f.write_str(
+                "look for writer.step_failed in galera-agent.log on each member. Start an agent that is down. If the old \
+                 writer cannot close, stop it with `monit stop mariadb`",
+            ),
             OperatorStep::StartAllJobs => {
                 f.write_str("start the jobs, either with the BOSH CLI or with `monit start all` as root on each VM")
             }
@@ -564,6 +577,14 @@ pub(super) fn default_advice(code: ClusterCode) -> OperatorAdvice {
         steps: vec![OperatorStep::DefaultForCode(code)],
         last_resort: None,
         prohibition: ProhibitedAction::DefaultForCode(code),
+    }
+}
+
+pub(super) fn no_writer_advice() -> OperatorAdvice {
+    OperatorAdvice {
+        automatic_action: AutomaticAction::ElectWriter,
+        steps: vec![OperatorStep::CheckWriterElection],
+        ..default_advice(ClusterCode::PrimaryNoUsableMember)
     }
 }
 
@@ -771,7 +792,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
             "a donor accepts clients again once its backup or lock ends. No lock is released, and no setting is \
              changed",
             "fix the cause on each member: a backup, a session with a global read lock, wsrep_desync, \
-             wsrep_reject_queries or read_only. If another member is joining, wait",
+             wsrep_reject_queries or, without proxies, read_only. If another member is joining, wait",
             "Do not bootstrap: the cluster is running",
         ),
         ClusterCode::PrimaryWritesStalled => (

@@ -38,6 +38,8 @@ pub enum ClusterFinding {
     RecoveryInProgressStarting(Vec<String>),
     /// A primary component exists, but none of its members (listed) accepts client queries.
     PrimaryNoUsableMember(Vec<String>),
+    /// A primary component exists, but has no writer. Names the member that holds the role without being open, if any.
+    PrimaryWithoutWriter(Option<String>),
     PrimaryWritesStalled(WriteStallCause),
     AgentsUnreachable {
         member_count: usize,
@@ -184,7 +186,9 @@ impl ClusterFinding {
             ClusterFinding::RecoveryInProgressFenced
             | ClusterFinding::RecoveryInProgressStarting(_)
             | ClusterFinding::RecoveryInProgressStopping(_) => ClusterCode::RecoveryInProgress,
-            ClusterFinding::PrimaryNoUsableMember(_) => ClusterCode::PrimaryNoUsableMember,
+            ClusterFinding::PrimaryNoUsableMember(_) | ClusterFinding::PrimaryWithoutWriter(_) => {
+                ClusterCode::PrimaryNoUsableMember
+            }
             ClusterFinding::PrimaryWritesStalled(_) => ClusterCode::PrimaryWritesStalled,
             ClusterFinding::AgentsUnreachable { .. } => ClusterCode::AgentsUnreachable,
             ClusterFinding::DegradedToOne(_) => ClusterCode::DegradedToOne,
@@ -242,6 +246,10 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::RecoveryInProgressFenced => f.write_str("members are fenced by an operation in progress"),
             ClusterFinding::RecoveryInProgressStarting(members) => {
                 write!(f, "no member is primary yet; starting: {}", format_names(members))
+            }
+            ClusterFinding::PrimaryWithoutWriter(holder) => {
+                f.write_str("the cluster has quorum, but no writer")?;
+                holder.as_ref().map_or(Ok(()), |holder| write!(f, ": {holder} has not finished opening or closing"))
             }
             ClusterFinding::PrimaryNoUsableMember(members) => {
                 write!(

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use galera::wsrep::WsrepLocalState;
 use protocol::rules::primary_component::PrimaryComponents;
+use protocol::rules::switchover::current_writer;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
+use protocol::types::writer::WriterPhase;
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
 use super::cluster_finding::{ClusterFinding, NoAgentReachableCause, WriteStallCause};
@@ -24,12 +26,13 @@ type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
-const RULES: [ClusterRule; 25] = [
+const RULES: [ClusterRule; 26] = [
     check_no_agent_reachable,
     check_config_mismatch,
     check_split_brain,
     check_nil_state_uuid,
     super::applier_deadlock::check_applier_deadlock,
+    check_no_writer,
     data_difference_rules::check_members_differ,
     check_healthy,
     check_bootstrap_in_progress,
@@ -138,6 +141,20 @@ fn check_nil_state_uuid(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
     snapshot.primary_component()?;
     let nil = snapshot.primary_members().all(|(_, w)| w.cluster_state_uuid.is_none());
     nil.then(|| ClusterRuleMatch::new(ClusterFinding::NilStateUuid, snapshot.position_evidence()))
+}
+
+/// Matches if some member could accept clients, but none is the writer. One poll cannot tell that from a handover.
+fn check_no_writer(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
+    snapshot.primary_component()?;
+    let has_candidate = snapshot.primary_members().any(|(o, wsrep)| o.writer.is_some() && accepts_clients(wsrep));
+    (has_candidate && current_writer(snapshot.peers).is_none()).then(|| {
+        let busy =
+            snapshot.primary_members().filter_map(|(o, _)| o.writer.as_ref()).find(|s| s.phase != WriterPhase::Closed);
+        let finding = ClusterFinding::PrimaryWithoutWriter(busy.map(|status| status.member.clone()));
+        let matched =
+            ClusterRuleMatch::new(finding, unhealthy_evidence(snapshot)).with_advice(advice::no_writer_advice());
+        ClusterRuleMatch { confidence: Some(DiagnosisConfidence::Unconfirmed), ..matched }
+    })
 }
 
 fn check_healthy(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {

@@ -25,7 +25,7 @@ pub enum ClusterCode {
     BootstrapInProgress,
     /// Members are fenced for a recovery, or none is primary yet and some are starting or stopping.
     RecoveryInProgress,
-    /// A primary component exists, but each of its members is unsynced, read-only or rejecting queries.
+    /// A primary component exists, but it has no writer, or each member is unsynced, read-only or rejecting queries.
     PrimaryNoUsableMember,
     /// A primary component exists, but writes are blocked by flow control, a lock or a full disk.
     PrimaryWritesStalled,

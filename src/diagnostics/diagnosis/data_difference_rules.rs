@@ -3,6 +3,8 @@
 //! The majority does not necessarily have the correct data, so the advice offers a repair from each side. The exception
 //! is a side without the administrator account, which is never correct.
 
+use protocol::rules::switchover::current_writer;
+
 use super::advice::{self, AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAction};
 use super::cluster_finding::ClusterFinding;
 use super::cluster_snapshot::ClusterSnapshot;
@@ -12,7 +14,6 @@ use super::repair_direction::{RepairDirection, RepairReason};
 use super::rule_match::ClusterRuleMatch;
 use super::warning::ClusterWarning;
 use crate::consistency_summary::{ReportedDifferences, describe_difference};
-use crate::writer::current_writer;
 
 impl MemberDifferences {
     fn find(snapshot: &ClusterSnapshot) -> Option<MemberDifferences> {

@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use protocol::rules::switchover::current_writer;
+
 use protocol::format::format_names;
 use protocol::rules::data_rank::data_rank;
 use protocol::shell_commands::ShellCommand;
 use protocol::types::observation::{Observation, SqlProbe};
 
 use super::cluster_snapshot::ClusterSnapshot;
-use crate::writer::current_writer;
 
 /// A repair of differing data: the member to copy from, and the members whose data is replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use protocol::types::observation::{PeerStatus, PollResult};
 
 use super::cluster_diagnosis::Diagnosis;
+use super::cluster_finding::ClusterFinding;
 use super::codes::{ClusterCode, DiagnosisConfidence};
 use super::evidence::ClusterEvidence;
 use super::member_evidence::MemberEvidence;
@@ -47,8 +48,9 @@ pub fn confirm_diagnosis(
     let (before, before_peers) = first;
     if before.code == diagnosis.code {
         diagnosis.evidence.push(ClusterEvidence::ConfirmedBySecondPoll(interval_secs));
-        // The stall was unconfirmed only because it had been seen in a single poll.
-        if diagnosis.code == ClusterCode::PrimaryWritesStalled {
+        // These were unconfirmed only because they had been seen in a single poll.
+        let has_no_writer = matches!(diagnosis.finding, ClusterFinding::PrimaryWithoutWriter(_));
+        if diagnosis.code == ClusterCode::PrimaryWritesStalled || has_no_writer {
             diagnosis.confidence = DiagnosisConfidence::Certain;
         }
     } else {

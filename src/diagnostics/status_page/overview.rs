@@ -9,11 +9,12 @@ use galera::wsrep::WsrepLocalState;
 use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
-use protocol::rules::switchover::{SwitchoverRefused, agreed_writer_index};
+use protocol::rules::switchover::current_writer;
 use protocol::shell_commands::BOOTSTRAP_COMMAND;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::join_names;
 use protocol::types::observation::{Observation, PeerStatus};
+use protocol::types::writer::ProxyContact;
 use serde::Serialize;
 
 use super::StatusPage;
@@ -25,7 +26,6 @@ use crate::diagnosis::{
     ClusterCode, ClusterFinding, Diagnosis, DiagnosisConfidence, HealthClass, MemberCode, MemberDiagnosis,
     MemberFinding, SupervisorPresence, WarningCode,
 };
-use crate::writer::{can_serve, current_writer, proxy_statuses};
 
 /// Summary of the cluster for `galera-ctl status` and the dashboard. Fields are in the order an operator reads them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -42,9 +42,9 @@ pub struct ClusterOverview {
     pub summary: String,
     /// Number of further members that can fail at once without an outage; `None` while clients cannot write.
     pub failures_tolerated: Option<usize>,
-    /// The member to which the proxies send writes.
+    /// The only member that accepts application writes.
     pub writer: Option<String>,
-    /// The reason why `writer` is `None` although the cluster has proxies and is serving.
+    /// What keeps clients from the writer, if there is one.
     pub writer_note: Option<String>,
     /// One-line summary of the cluster's backups and recovery window.
     pub backups: String,
@@ -110,7 +110,7 @@ impl ClusterOverview {
             since: incident_start(page).filter(|_| is_incident),
             summary: summarize(page, primary.as_ref(), writer.as_deref()),
             failures_tolerated: serving.and_then(|primary| failures_tolerated(page, primary)),
-            writer_note: explain_missing_writer(peers).filter(|_| serving.is_some() && writer.is_none()),
+            writer_note: explain_unused_writer(peers),
             writer,
             backups: render_backup_line(peers),
             recovery_window: cluster_backup_status(peers).and_then(|status| status.recovery_window()).map(Into::into),
@@ -226,7 +226,7 @@ pub struct MemberRow {
 pub enum MemberRole {
     Writer,
     Standby,
-    /// The member serves clients, and no proxy of this release chooses a single writer.
+    /// The member accepts writes, like every member of a deployment without proxies.
     Primary,
     Arbitrator,
 }
@@ -256,21 +256,21 @@ pub(crate) fn observations(peers: &[PeerStatus]) -> impl Iterator<Item = &Observ
     peers.iter().filter_map(PeerStatus::observation)
 }
 
-fn explain_missing_writer(peers: &[PeerStatus]) -> Option<String> {
-    match agreed_writer_index(&proxy_statuses(peers)) {
-        Err(SwitchoverRefused::NoProxy) => None,
-        Err(_) => Some("the proxies disagree, which is normal for seconds during a failover".into()),
-        Ok(_) => Some("none until a client connects and a member has applied all commits".into()),
-    }
+fn explain_unused_writer(peers: &[PeerStatus]) -> Option<String> {
+    let writer = observations(peers).filter(|o| o.is_writer()).find_map(|o| o.writer.as_ref())?;
+    (writer.proxy_contact == ProxyContact::LastinglyLost).then(|| format!("no proxy reaches {}", writer.member))
+}
+
+fn can_serve(observation: &Observation) -> bool {
+    observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
 }
 
 fn member_role(peer: &PeerStatus, peers: &[PeerStatus]) -> Option<MemberRole> {
-    let observation = peer.observation().filter(|o| can_serve(o))?;
-    let proxies = proxy_statuses(peers);
-    if proxies.iter().any(|proxy| proxy.writer_index == Some(peer.member.index)) {
+    if current_writer(peers) == Some(&peer.member) {
         return Some(MemberRole::Writer);
     }
-    let role = if proxies.is_empty() { MemberRole::Primary } else { MemberRole::Standby };
+    let observation = peer.observation().filter(|o| can_serve(o))?;
+    let role = if observation.writer.is_some() { MemberRole::Standby } else { MemberRole::Primary };
     (!observation.out_of_rotation && !observation.stall_damping_active).then_some(role)
 }
 

@@ -8,6 +8,7 @@ use protocol::rules::bootstrap::BootstrapMethod;
 use protocol::state::BootstrapIntent;
 use protocol::types::fence::{BootstrapRequest, OperationOutcome, RequestedStartMode};
 use protocol::types::maintenance::MaintenanceRecords;
+use protocol::types::writer::WriterStatus;
 use serde::{Deserialize, Serialize};
 
 /// Route that returns an arbitrator's status. Member agents do not serve it.
@@ -16,7 +17,7 @@ pub const ARBITRATOR: &str = "/v1/arbitrator";
 /// Load balancer health check: 200 or 503. The body is a short health code, or a full message for authenticated
 /// callers.
 pub const HEALTH: &str = "/";
-/// Response header with the responder's BOSH instance ID, on an agent's [`HEALTH`] route and a proxy's `/writer`. The
+/// Response header with the responder's BOSH instance ID, on an agent's [`HEALTH`] and [`WRITER`] routes. The
 /// proxies verify it, because BOSH can give a deleted instance's address to another deployment.
 pub const INSTANCE_ID_HEADER: &str = "x-galera-instance-id";
 /// Route that returns the agent's full observation of its member.
@@ -53,14 +54,16 @@ pub const WRITE_CHECK: &str = "/v1/write-check";
 pub const MAINTENANCE: &str = "/v1/maintenance";
 /// Route that allows the member to start, or to accept coordinator commands, despite maintenance mode.
 pub const MAINTENANCE_OVERRIDE: &str = "/v1/maintenance/override";
-/// Route that returns the status that each proxy sent in its last health check of this member.
-pub const PROXIES: &str = "/v1/proxies";
-/// Route that starts or ends draining, during which the proxies send no new clients to this member.
+/// Route that returns the member's [`WriterStatusResponse`]. Takes a [`WriterQuery`]. A proxy's key gives access too.
+pub const WRITER: &str = "/v1/writer";
+/// Maximum time for which [`WRITER`] waits for a change.
+pub const WRITER_WAIT: Duration = Duration::from_secs(2);
+/// Route on which the writer announces that it is about to close.
+pub const WRITER_CLOSING: &str = "/v1/writer/closing";
+/// Route that starts or ends draining, during which the member hands over the writer role and avoids taking it.
 pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
 /// Time after the last [`DRAIN_CLIENTS`] request at which draining ends automatically.
 pub const DRAIN_CLIENTS_LEASE: Duration = Duration::from_secs(10);
-/// Route that closes client sessions that are idle and have no open transaction.
-pub const CLOSE_SESSIONS: &str = "/v1/close-sessions";
 
 /// Builds the [`RELAY`] query string that selects the member with BOSH instance ID `id`.
 pub fn relay_query(id: &str) -> String {
@@ -185,21 +188,51 @@ pub struct EvictionBody {
     pub view: SavedView,
 }
 
-/// Request to start or end draining proxy clients from a member ([`DRAIN_CLIENTS`]).
+/// Request to start or end draining a member ([`DRAIN_CLIENTS`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DrainClientsBody {
     pub draining: bool,
     /// ID of the operation that requests the drain, so that one operation cannot end a drain that another requested.
-    pub operation_id: Option<Uuid>,
+    pub operation_id: Uuid,
+    /// The member that should become the writer; `None` lets the members choose.
+    pub successor: Option<String>,
+    /// Milliseconds that open transactions get to finish.
+    pub grace_ms: u64,
 }
 
-/// Request to close idle client sessions ([`CLOSE_SESSIONS`]).
+/// The query string of [`WRITER`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WriterQuery {
+    /// The revision that the caller has. The agent waits until its own differs.
+    pub revision: Option<u64>,
+    /// Whether the calling proxy can connect to the member's SQL port.
+    pub reaches_sql: bool,
+}
+
+impl WriterQuery {
+    /// Parses a query string. Ignores unknown and malformed parameters.
+    pub fn parse(query: &str) -> WriterQuery {
+        WriterQuery {
+            revision: query.split('&').find_map(|pair| pair.strip_prefix("revision=")?.parse().ok()),
+            reaches_sql: query.split('&').any(|pair| pair == "reaches_sql=true"),
+        }
+    }
+}
+
+impl std::fmt::Display for WriterQuery {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "reaches_sql={}", self.reaches_sql)?;
+        self.revision.map_or(Ok(()), |revision| write!(f, "&revision={revision}"))
+    }
+}
+
+/// Response of [`WRITER`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct CloseIdleSessionsBody {
-    /// Highest connection ID that may be closed. 0 only lists the sessions.
-    pub max_session_id: u64,
+pub struct WriterStatusResponse {
+    /// Changes whenever `status` does.
+    pub revision: u64,
+    pub status: WriterStatus,
 }
 
 /// Request to write or read a replication check token ([`WRITE_CHECK`]).

@@ -118,7 +118,10 @@ pub struct MemberConfig {
     pub paths: MemberPaths,
     /// Whether the members bootstrap the cluster automatically when a proof exists.
     pub auto_recovery: AutoRecovery,
-    /// Whether the agent turns on the event scheduler and manages which member runs each event.
+    /// Whether only one member, the writer, accepts application writes. True if the deployment has proxies.
+    #[serde(default)]
+    pub single_writer: bool,
+    /// Whether scheduled events run, on the member that holds the writer role.
     #[serde(default)]
     pub event_scheduler: bool,
     /// `RLIMIT_NOFILE` of `mariadbd`.

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use galera::log_markers::{LogMarker, has_received_sst, log_markers_of_last_run, parse_startup_pid};
+use galera::node_name::node_name_of;
 use galera::position::Position;
 use galera::server_errors::error_messages;
 use galera::untrusted_log_text;
@@ -52,7 +53,7 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     }
     if !donors.is_empty() {
         // Without a trailing comma, Galera uses only the listed donors.
-        command.arg(format!("--wsrep-sst-donor={}", donors.join(",")));
+        command.arg(format!("--wsrep-sst-donor={}", node_name_of(&donors.join(","))));
     }
     if !allowed_members.is_empty() {
         command.args(allowed_member_arguments(config, allowed_members)?);

@@ -138,6 +138,11 @@ fn run_mariadb_upgrade(
     if DataDir::new(&config.mariadb.data_dir).newest_series_that_opened_data()?.is_none() {
         command.arg("--upgrade-system-tables");
     }
+    let prober = SqlProberWithFallbackConnection::default();
+    // If the query fails, treat the list as empty and try again at the next poll.
+    let list_sessions = || prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
+    // The agent keeps a busy session of the same user, which must not count as the upgrade's progress.
+    let last_earlier_id = list_sessions().iter().map(|session| session.id).max();
     let mut child = command
         .current_dir(&config.mariadb.data_dir)
         // Child processes do the actual work, and must be killed together with it.
@@ -147,7 +152,6 @@ fn run_mariadb_upgrade(
         .stderr(output)
         .spawn()
         .with_context(|| format!("could not start {}", config.mariadb.upgrade_program.display()))?;
-    let prober = SqlProberWithFallbackConnection::default();
     let (mut last_polled_at, mut previous): (Instant, Vec<ProcesslistSession>) = (Instant::now(), Vec::new());
     let mut last_progress_at = last_polled_at;
     loop {
@@ -163,9 +167,8 @@ fn run_mariadb_upgrade(
                 bail!("mariadb-upgrade made no progress for {seconds} s; see {}", path.display())
             }
             None if last_polled_at.elapsed() >= SESSION_POLL_INTERVAL => {
-                // If the query fails, treat the list as empty and try again at the next poll.
-                let current =
-                    prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
+                let mut current = list_sessions();
+                current.retain(|session| session.is_applier() || Some(session.id) > last_earlier_id);
                 if let Some(blocked_applier) = find_blocked_applier(&previous, &current) {
                     kill_and_restore_log_settings(&mut child, config, log_settings);
                     return Ok(UpgradeAttemptOutcome::YieldedToApplier(blocked_applier));

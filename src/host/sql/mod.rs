@@ -146,7 +146,9 @@ fn open_connection(options: OptsBuilder, read_timeout: Duration) -> mysql::Resul
         .write_timeout(Some(SQL_IO_TIMEOUT))
         // Set explicitly, so that the client does not query the server for it.
         .max_allowed_packet(Some(16 * 1024 * 1024))
-        .prefer_socket(false);
+        .prefer_socket(false)
+        // A global `wsrep_sync_wait` would make every query wait for the appliers, even a query about a stall.
+        .init(vec!["SET SESSION wsrep_sync_wait = 0"]);
     Conn::new(options)
 }
 
@@ -274,8 +276,7 @@ fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatu
 /// Returns the global variables that a probe needs, with the names and values of `SHOW GLOBAL VARIABLES`. That statement
 /// sorts all variables, and takes ten times the CPU time.
 fn query_probed_variables(connection: &mut Conn) -> mysql::Result<Vec<(String, String)>> {
-    // With a global `wsrep_sync_wait`, the SELECT would wait for the appliers.
-    let statement = "SET STATEMENT wsrep_sync_wait = 0 FOR SELECT \
+    let statement = "SELECT \
         IF(@@global.read_only, 'ON', 'OFF') AS read_only, \
         IF(@@global.wsrep_on, 'ON', 'OFF') AS wsrep_on, \
         IF(@@global.wsrep_desync, 'ON', 'OFF') AS wsrep_desync, \

@@ -6,3 +6,4 @@ pub mod consistency_file;
 pub mod journal;
 pub mod out_of_rotation;
 pub mod state_store;
+pub mod writer_marker;

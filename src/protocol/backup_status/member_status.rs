@@ -16,8 +16,6 @@ pub struct MemberBackupStatus {
     pub last_finished_task: Option<FinishedBackupTask>,
     /// Tasks that recently failed on this member, which it leaves to other members for now.
     pub tasks_in_backoff: Vec<BackupTask>,
-    /// Whether a proxy routes client connections to this member.
-    pub is_writer: bool,
     /// The most recent usable backups in the repository, oldest first.
     pub backups: Vec<BackupSummary>,
     /// The repository's recovery window as this member last listed it; `None` without a usable backup.

@@ -1,10 +1,13 @@
 //! Ranks members by how far their data can be trusted. The choice of donor, backup source and writer, and the
 //! quarantine before an SST, all use this rank.
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::observation::Observation;
 
 /// How a member's data compares with that of the other members. A lower value is better.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum DataRank {
     /// No difference is known, or the member is in the majority for each one.
     Agrees,

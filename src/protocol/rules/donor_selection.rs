@@ -17,7 +17,7 @@ use super::data_rank::{DataRank, data_rank};
 use super::health::{HealthState, write_impairment};
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
 
-/// Restriction on the donors of a state transfer. Members are identified by their Galera node names.
+/// Restriction on the donors of a state transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DonorSelection {
     /// Galera chooses the donor.

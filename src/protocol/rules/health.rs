@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
-use super::switchover::ProxyStatus;
 use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult, WriteStall};
 
 /// The result of a health check.
@@ -215,18 +214,11 @@ impl MemberHealth {
         behind.map_or(self, |w| MemberHealth { healthy: false, state: HealthState::ApplyLag(w.local_recv_queue) })
     }
 
-    /// Fails the check of the member with instance `index` while a member with a better data rank is serving. The
-    /// serving member with the best rank therefore always passes.
+    /// Fails the check while a member with a better data rank is serving. The serving member with the best rank
+    /// therefore always passes.
     ///
-    /// The writer keeps its clients, because it usually holds what the application has seen. Without `proxies` the writer
-    /// is unknown, so the member passes.
-    pub fn unhealthy_if_diverged(
-        self,
-        is_better_peer_serving: bool,
-        index: u32,
-        proxies: &[ProxyStatus],
-    ) -> MemberHealth {
-        let may_be_writer = proxies.is_empty() || proxies.iter().any(|proxy| proxy.writer_index == Some(index));
+    /// A member that `may_be_writer` keeps its clients, because it usually holds what the application has seen.
+    pub fn unhealthy_if_diverged(self, is_better_peer_serving: bool, may_be_writer: bool) -> MemberHealth {
         if self.healthy && is_better_peer_serving && !may_be_writer {
             MemberHealth { healthy: false, state: HealthState::Diverged }
         } else {
@@ -425,18 +417,10 @@ mod tests {
 
     #[test]
     fn differing_member_is_unhealthy_unless_it_is_the_writer_or_the_best() {
-        let rows = [
-            (true, vec![Some(1)], "diverged"),
-            (true, vec![None], "diverged"),
-            (true, vec![Some(1), Some(0)], "synced"),
-            (true, vec![], "synced"),
-            (false, vec![Some(1)], "synced"),
-        ];
-        table_test::check_all_rows(rows, |(is_better_peer_serving, writers, expected)| {
-            let proxy = |writer_index| ProxyStatus { name: "proxy".into(), writer_index, is_draining_member: false };
-            let proxies: Vec<_> = writers.into_iter().map(proxy).collect();
+        let rows = [(true, false, "diverged"), (true, true, "synced"), (false, false, "synced")];
+        table_test::check_all_rows(rows, |(is_better_peer_serving, may_be_writer, expected)| {
             let health = MemberHealth { healthy: true, state: HealthState::Serving { connections_exhausted: false } }
-                .unhealthy_if_diverged(is_better_peer_serving, 0, &proxies);
+                .unhealthy_if_diverged(is_better_peer_serving, may_be_writer);
             assert_eq!((health.healthy, health.state.code()), (expected == "synced", expected));
         });
     }

@@ -10,6 +10,7 @@
 //! - [`primary_component`]: groups observations into primary components.
 //! - [`join`]: whether a member can join without losing commits.
 //! - [`leave`]: whether a member can stop without endangering quorum or the only copy of some data.
+//! - [`writer`]: whether a member can accept application writes.
 //! - [`leave_with_unreadable_config`]: the same question for a member whose configuration cannot be loaded.
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
@@ -52,3 +53,4 @@ pub mod rolling_work;
 pub mod stall_damping;
 pub mod start_decision;
 pub mod switchover;
+pub mod writer;

@@ -1,6 +1,6 @@
 //! Keeps the health check of a member with stalled or failing writes from flapping.
 //!
-//! Each 503 makes the proxies close client sessions, so the member is slow to turn unhealthy and slow to turn healthy
+//! Each failed check can end client sessions, so the member is slow to turn unhealthy and slow to turn healthy
 //! again. It turns healthy immediately if no other member is serving.
 
 use std::time::Duration;

@@ -1,8 +1,6 @@
-//! Rules for moving clients off a member: choosing a target, and checking that the proxies have switched.
+//! Rules for planned moves of the writer role: whether a member can take over, and which one should.
 
 use std::cmp::Reverse;
-
-use serde::{Deserialize, Serialize};
 
 use super::data_rank::data_rank;
 use super::health::{HealthPolicy, HealthState, evaluate_health, is_healthy_and_unimpaired};
@@ -13,26 +11,6 @@ use crate::types::observation::{Observation, PeerStatus};
 /// Health policy for planned work, which can wait for a member that is Synced and writable.
 pub const STRICT_HEALTH_POLICY: HealthPolicy =
     HealthPolicy { available_when_donor: false, available_when_read_only: false };
-
-/// The state that a proxy reported in its latest health check of a member.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProxyStatus {
-    pub name: String,
-    /// Instance index of the member that the proxy sends writes to; `None` before its first client connects.
-    pub writer_index: Option<u32>,
-    /// True if the agent instructed this proxy to send no new clients to the checked member.
-    pub is_draining_member: bool,
-}
-
-impl ProxyStatus {
-    /// Parses a proxy's status header, `NAME,WRITER_IN_STICK_TABLE,WRITER_IN_FILE`. The first valid writer number is
-    /// used; HAProxy numbers servers from 1. Returns `None` for a malformed or oversized header.
-    pub fn parse(text: &str, is_draining: bool) -> Option<ProxyStatus> {
-        let (name, numbers) = text.split_once(',').filter(|_| text.len() <= 200)?;
-        let writer_index = numbers.split(',').find_map(|number| number.parse::<u32>().ok()?.checked_sub(1));
-        Some(ProxyStatus { name: name.to_owned(), writer_index, is_draining_member: is_draining })
-    }
-}
 
 /// Reason why a switchover cannot proceed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -48,36 +26,18 @@ pub enum SwitchoverRefused {
     Unreachable(String),
     #[error("{0} cannot serve clients: {1}")]
     Unhealthy(String, HealthState),
-    /// No proxy of this release is health-checking the members.
-    #[error("no proxy of this release health-checks this member")]
+    #[error("this deployment has no proxies, so all members accept writes")]
     NoProxy,
-    /// The proxies have not chosen a writer, because no client has connected yet.
-    #[error("the proxies have no writer yet. Name one: `galera-ctl switchover MEMBER`")]
+    #[error("the cluster has no writer. Run `galera-ctl status`")]
     NoWriter,
-    /// The proxies report different writers.
-    #[error("the proxies disagree on the writer. Try again in a few seconds")]
-    ProxiesDisagree,
 }
 
-/// Returns the instance index of the writer that the proxies agree on, or `None` if none has chosen a writer yet. Fails
-/// if there is no proxy or they disagree.
-pub fn agreed_writer_index(proxies: &[ProxyStatus]) -> Result<Option<u32>, SwitchoverRefused> {
-    let mut writers = proxies.iter().filter_map(|proxy| proxy.writer_index);
-    match writers.next() {
-        None if proxies.is_empty() => Err(SwitchoverRefused::NoProxy),
-        Some(first) if writers.any(|other| other != first) => Err(SwitchoverRefused::ProxiesDisagree),
-        first => Ok(first),
-    }
-}
-
-/// Returns true if every proxy is draining `member` and none still has it as its writer.
-pub fn all_proxies_drained(member: &Member, proxies: &[ProxyStatus]) -> bool {
-    proxies.iter().all(|proxy| proxy.is_draining_member && proxy.writer_index != Some(member.index))
-}
-
-/// Returns true if any proxy is draining the member whose agent collected these statuses.
-pub fn any_proxy_draining(proxies: &[ProxyStatus]) -> bool {
-    proxies.iter().any(|proxy| proxy.is_draining_member)
+/// Returns the writer. If its agent is unreachable, that is the member that the others name.
+pub fn current_writer(peers: &[PeerStatus]) -> Option<&Member> {
+    let statuses = peers.iter().filter_map(|peer| peer.observation()?.writer.as_ref());
+    let holder = statuses.max_by_key(|status| status.term)?.holder.as_ref()?;
+    let peer = peers.iter().find(|peer| peer.member.name == *holder)?;
+    peer.observation().is_none_or(Observation::is_writer).then_some(&peer.member)
 }
 
 /// Returns true if some peer can take over the clients of a stopping member. A peer that is out of rotation or damped
@@ -158,7 +118,8 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
-    use crate::fixtures::{down_member, member, primary_member, reachable, unreachable_peer};
+    use crate::fixtures::{down_member, primary_member, reachable, unreachable_peer, writer_status};
+    use crate::types::writer::WriterStatus;
 
     fn healthy_peer(n: u32) -> PeerStatus {
         reachable(primary_member(n, 9, &[0, 1, 2]))
@@ -180,13 +141,6 @@ mod tests {
             assert_eq!(choose_switchover_target("mysql/0", &peers).map(|m| m.index), Ok(chosen));
             assert_eq!(check_switchover_target("mysql/1", &peers).is_ok(), can_be_named);
         });
-    }
-
-    #[test]
-    fn one_draining_proxy_is_enough() {
-        let status =
-            |is_draining| ProxyStatus { name: "proxy/0".into(), writer_index: None, is_draining_member: is_draining };
-        assert_eq!([[false, false], [false, true]].map(|all| any_proxy_draining(&all.map(status))), [false, true]);
     }
 
     #[test]
@@ -249,23 +203,20 @@ mod tests {
     }
 
     #[test]
-    fn proxy_statuses_determine_writer_and_drain_state() {
+    fn writer_is_the_open_holder_of_the_newest_term() {
+        let naming = |index, writer, term| {
+            let status = WriterStatus { term: Some(term), ..writer_status(index, writer) };
+            reachable(primary_member(index, 9, &[0, 1]).with(|o| o.writer = Some(status)))
+        };
         let rows = [
-            (vec!["rubbish"], true, Err(SwitchoverRefused::NoProxy), true),
-            (vec!["a,,0"], true, Ok(None), true),
-            (vec!["a,0,1"], true, Ok(Some(0)), false),
-            (vec!["a,2,1", "b,2,2"], true, Ok(Some(1)), true),
-            (vec!["a,2,1"], false, Ok(Some(1)), false),
-            (vec!["a,2,1", "b,1,1"], true, Err(SwitchoverRefused::ProxiesDisagree), false),
+            ([naming(0, Some(0), 1), naming(1, Some(0), 1)], Some(0), "both agree"),
+            ([unreachable_peer(0), naming(1, Some(0), 1)], Some(0), "the writer's agent is down"),
+            ([naming(0, Some(0), 1), naming(1, Some(1), 2)], Some(1), "the old writer hangs"),
+            ([naming(0, None, 1), naming(1, Some(0), 1)], None, "the holder has closed"),
+            ([healthy_peer(0), healthy_peer(1)], None, "no proxies"),
         ];
-        check_all_rows(rows, |(texts, is_draining, expected, drained)| {
-            let statuses: Vec<ProxyStatus> =
-                texts.iter().filter_map(|text| ProxyStatus::parse(text, is_draining)).collect();
-            assert_eq!(
-                (agreed_writer_index(&statuses), all_proxies_drained(&member(0), &statuses)),
-                (expected, drained),
-                "{texts:?}"
-            );
+        check_all_rows(rows, |(peers, expected, case)| {
+            assert_eq!(current_writer(&peers).map(|member| member.index), expected, "{case}");
         });
     }
 

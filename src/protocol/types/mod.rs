@@ -1,6 +1,6 @@
 //! Data types shared by the rules, the supervisor, the coordinator and the agent API.
 //!
-//! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`].
+//! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`], [`writer`].
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`server_process`],
@@ -25,3 +25,4 @@ pub mod observation;
 pub mod position_status;
 pub mod server_process;
 pub mod unsupported_tables;
+pub mod writer;

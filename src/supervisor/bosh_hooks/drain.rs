@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use host::agent_api::client::AgentClient;
-use host::agent_api::proxy_drain;
+use host::agent_api::switchover::{self, ClientDrain};
 use host::config::MemberConfig;
 use host::log;
 use host::mariadbd::datadir::DataDir;
@@ -22,7 +22,6 @@ use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused};
 use protocol::rules::switchover::has_failover_target;
-use protocol::types::cluster_topology::Member;
 use protocol::types::control::{ControlReply, ControlRequest};
 
 use super::leave_gate::LeaveGate;
@@ -68,7 +67,7 @@ fn check_and_leave(config: &MemberConfig, restarts: bool) -> Result<DrainOutcome
     let mut gate = LeaveGate::new(config, intent);
     let outcome = match gate.wait_until_allowed(|message| write_drain_log(config, message))? {
         Ok(LeaveAllowed::PeersServing(_) | LeaveAllowed::Maintenance)
-            if proxy_drain::is_local_member_proxy_writer(config) =>
+            if switchover::is_writer(config, config.self_and_peers()?.0) =>
         {
             leave_as_writer(config, &mut gate)
         }
@@ -90,51 +89,28 @@ fn leave_if_allowed(config: &MemberConfig, decision: Result<LeaveAllowed, LeaveR
     }
 }
 
-/// Waits for a successor to catch up, and then leaves, with a switchover if another member can take over.
+/// Hands over the writer role if another member can take it, and leaves. A successor that does not catch up refuses the
+/// drain, because stopping would leave no writer. Any other failure of the handover does not prevent the stop.
 fn leave_as_writer(config: &MemberConfig, gate: &mut LeaveGate) -> Result<DrainOutcome> {
-    let me = config.self_and_peers()?.0;
-    if let Some(refusal) = wait_for_successor(config, me) {
+    let report = |message: String| write_drain_log(config, message);
+    let drain =
+        ClientDrain { config, member: config.self_and_peers()?.0, successor: None, grace: config.timeouts.drain_grace };
+    let refuse_if_successor_lags =
+        || drain.wait_for_successor(report).err().map(|e| DrainOutcome::Refused(format!("{e:#}")));
+    if let Some(refusal) = refuse_if_successor_lags() {
         return Ok(refusal);
     }
     if has_failover_target(&AgentClient::poll_peers(config, false)) {
-        return switch_over_and_leave(config, gate);
-    }
-    leave_if_allowed(config, gate.wait_until_allowed(|message| write_drain_log(config, message))?)
-}
-
-/// Waits until another member could take over as the writer. Returns the refusal if none catches up.
-fn wait_for_successor(config: &MemberConfig, me: &Member) -> Option<DrainOutcome> {
-    let result = proxy_drain::wait_for_successor(config, me, None, |message| write_drain_log(config, message));
-    result.err().map(|e| DrainOutcome::Refused(format!("{e:#}")))
-}
-
-/// Switches the proxies to another writer, then stops this member. The member stays marked as draining until it has
-/// stopped, so that no client returns. A failed switchover does not prevent the stop.
-fn switch_over_and_leave(config: &MemberConfig, gate: &mut LeaveGate) -> Result<DrainOutcome> {
-    let (client, me) = (AgentClient::from_config(config), config.self_and_peers()?.0);
-    write_drain_log(config, proxy_drain::drain_started_message(&me.name));
-    let switchover = proxy_drain::with_members_draining(&client, &[me], || {
-        write_drain_log(
-            config,
-            proxy_drain::drain_finished_message(proxy_drain::wait_for_proxies_and_close_sessions(
-                &client,
-                me,
-                config.timeouts.drain_grace,
-            )?),
-        );
-        // Check again: another member may have failed during the seconds that the switchover took.
-        Ok(gate.check_may_leave_now()?.ok().map(|allowed| leave_if_allowed(config, Ok(allowed))))
-    });
-    match switchover {
-        Ok(Some(outcome)) => return outcome,
-        // The check failed, so wait without draining. Otherwise any remaining sessions would keep writing here while
-        // new ones write to the new writer.
-        Ok(None) => {}
-        Err(e) => {
-            write_drain_log(config, format!("Could not drain clients; the stop will disconnect them: {e:#}"));
-            // The proxies do not switch if the successors have fallen behind again. Stopping now would leave no writer.
-            if let Some(refusal) = wait_for_successor(config, me) {
-                return Ok(refusal);
+        // Check again: another member may have failed during the handover.
+        let leave = || Ok(gate.check_may_leave_now()?.ok().map(|allowed| leave_if_allowed(config, Ok(allowed))));
+        match drain.run(report, leave) {
+            Ok(Some(outcome)) => return outcome,
+            Ok(None) => {}
+            Err(e) => {
+                report(format!("Could not hand over the writer role; the stop will disconnect the clients: {e:#}"));
+                if let Some(refusal) = refuse_if_successor_lags() {
+                    return Ok(refusal);
+                }
             }
         }
     }

@@ -153,7 +153,7 @@ impl CoordinatorRuntime {
             fencer.renew_fences(members)?;
             let peers = self.client.poll_members(members);
             check_consent_to_stop_serving_members(&peers, consent).map_err(|reason| anyhow!("{reason}"))?;
-            // Stop the rest one at a time, in reverse order, because the proxies write to the first member.
+            // Stop the rest one at a time, in reverse order, because the first member is usually the writer.
             let running = peers.iter().filter(|peer| !peer.observation().is_some_and(is_stopped));
             let Some(next) = running.max_by_key(|peer| peer.member.name == me) else { return Ok(peers) };
             let stop_result =

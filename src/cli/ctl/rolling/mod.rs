@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow, ensure};
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
-use host::agent_api::proxy_drain::{with_lease_renewal, with_members_draining};
 use host::agent_api::routes::{self, FenceBody, UnfenceBody};
+use host::agent_api::switchover::with_lease_renewal;
 use host::config::MemberConfig;
 use host::print_line;
 use host::random::random_uuid;
@@ -55,8 +55,7 @@ impl<'a> RollingMemberOperation<'a> {
         let recheck = || self.check_preconditions(&poll_members(self.config)).map_err(|blocker| anyhow!("{blocker}"));
         let while_fenced = || {
             recheck()?;
-            with_members_draining(&self.client, &[self.member], || {
-                grace.drain_clients(self.config, self.member)?;
+            grace.with_clients_drained(self.config, self.member, None, || {
                 // Draining takes seconds, so confirm that the fence and the preconditions still hold.
                 self.fence_member(true)?;
                 recheck()?;

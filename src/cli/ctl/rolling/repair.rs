@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use host::agent_api::client::AgentClient;
-use host::agent_api::proxy_drain::with_members_draining;
 use host::config::MemberConfig;
 use host::net::control_socket::send_request;
 use host::observe::observe_local_member;
@@ -95,14 +94,14 @@ impl RepairArgs {
             check_repair(&own, &others, source).map(drop).map_err(|reason| anyhow!(reason))
         };
         recheck()?;
-        with_members_draining(&operation.client, &[operation.member], || {
-            // Closing sessions needs a login. Without one, the health check already keeps the proxies away.
-            if has_sql {
-                self.grace.drain_clients(config, operation.member)?;
-                recheck()?;
-            }
-            stop_member(operation)
-        })?;
+        // A handover needs a login. Without one, the role moves when the server stops.
+        if has_sql {
+            self.grace.with_clients_drained(config, operation.member, None, || {
+                recheck().and_then(|()| stop_member(operation))
+            })?;
+        } else {
+            stop_member(operation)?;
+        }
         let request = ControlRequest::Repair { operation_id: operation.operation_id, source: source.to_owned() };
         print_wrapped(&request_until_done(config, &request)?);
         Ok(())

@@ -4,15 +4,14 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use host::agent_api::client::AgentClient;
-use host::agent_api::{coordinator_commands, proxy_drain};
+use host::agent_api::coordinator_commands;
 use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::find_member;
 use protocol::coordinator::{FENCE_LEASE, MemberCommand};
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
-use protocol::rules::switchover::agreed_writer_index;
+use protocol::rules::switchover::current_writer;
 use protocol::types::observation::PeerStatus;
 
 use super::{POLL_INTERVAL, RollingMemberOperation};
@@ -45,11 +44,7 @@ impl RollingRestartArgs {
             return Ok(print_refusal(&blocker));
         }
         // Restart the writer last, so that its clients move only once.
-        let writer = agreed_writer_index(&proxy_drain::fetch_proxy_statuses(
-            &AgentClient::from_config(config),
-            config.self_and_peers()?.0,
-        )?);
-        operations.sort_by_key(|operation| writer == Ok(Some(operation.member.index)));
+        operations.sort_by_key(|operation| current_writer(&peers) == Some(operation.member));
         let mut remaining: Vec<String> = operations.iter().map(|operation| operation.member.name.clone()).collect();
         print_line!("Restart order: {}.", format_names(&remaining));
         if self.dry_run {

@@ -3,13 +3,14 @@
 use std::time::{Duration, SystemTime};
 
 use galera::log_markers::log_markers_of_last_run;
-use protocol::rules::switchover::ProxyStatus;
+use protocol::fixtures::writer_status;
 use protocol::state::MemberStateFields;
 use protocol::types::disk_usage::DiskUsage;
 use protocol::types::epoch::{Epoch, EpochHistory};
 use protocol::types::observation::{
     StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall, WriteStall,
 };
+use protocol::types::writer::{ProxyContact, WriterStatus};
 
 use super::*;
 use crate::status_page::overview::{ClusterOverview, MemberRole, Verdict};
@@ -51,19 +52,19 @@ pub(super) fn assert_golden_screen((peers, name, description): (Vec<PeerStatus>,
     golden::assert_matches_golden(&format!("status-{name}"), description, &screen);
 }
 
-fn proxy(name: &str, writer_index: Option<u32>) -> ProxyStatus {
-    ProxyStatus { name: name.into(), writer_index, is_draining_member: false }
-}
-
-/// Adds what a deployed member reports: its AZ, version, disk, backups, and two proxies whose writer is `mysql/1`.
+/// Adds what a deployed member reports: its AZ, version, disk, backups, and that the writer is `mysql/1`.
 pub(super) fn deployed(observation: Observation) -> PeerStatus {
-    let is_writer = observation.member.name == "mysql/1";
+    let index = reachable(observation.clone()).member.index;
+    let is_writer = index == 1;
     let observation = observation.with(|o| {
         o.wsrep.iter_mut().for_each(|w| w.server_version = "10.11.19".into());
         o.host.backup_status = Some(Box::new(backups::healthy_backup_status()));
         (o.host.total_bytes, o.host.free_bytes) = (Some(100 << 30), o.host.free_bytes.or(Some(92 << 30)));
         o.client_connections = o.wsrep.as_ref().filter(|w| w.is_primary()).map(|_| if is_writer { 12 } else { 0 });
-        o.proxies = vec![proxy("proxy/0", Some(1)), proxy("proxy/1", Some(1))];
+        o.writer = Some(match o.wsrep.as_ref().is_some_and(|w| w.is_primary()) {
+            true => writer_status(index, Some(1)),
+            false => WriterStatus { term: None, ..writer_status(index, None) },
+        });
     });
     let mut peer = reachable(observation);
     peer.member.az = Some(format!("z{}", peer.member.index + 1));
@@ -161,20 +162,41 @@ fn quarantine_is_attributed_to_a_restore_only_if_it_closely_follows() {
 }
 
 #[test]
-fn writer_is_the_serving_member_on_which_the_proxies_agree() {
+fn cluster_without_a_writer_is_down() {
     use MemberRole::{Primary, Standby, Writer};
+    let naming = |writer| [0, 1].map(|index| Some(writer_status(index, writer)));
+    let unreached = WriterStatus { proxy_contact: ProxyContact::LastinglyLost, ..writer_status(1, Some(1)) };
+    let with_writer = [Some(Standby), Some(Writer), None];
     let rows = [
-        (vec![], None, [Some(Primary), Some(Primary), None], false, "no proxy"),
-        (vec![None, None], None, [Some(Standby), Some(Standby), None], true, "no client has connected"),
-        (vec![Some(1), None], Some("mysql/1"), [Some(Standby), Some(Writer), None], false, "one proxy has clients"),
-        (vec![Some(0), Some(1)], None, [Some(Writer), Some(Writer), None], true, "the proxies disagree"),
-        (vec![Some(2), Some(2)], None, [Some(Standby), Some(Standby), None], true, "the writer has crashed"),
+        ([None, None], None, [Some(Primary), Some(Primary), None], false, Verdict::Degraded, "no proxies"),
+        (naming(Some(1)), Some("mysql/1"), with_writer, false, Verdict::Degraded, "a writer"),
+        (
+            [None, Some(unreached)],
+            Some("mysql/1"),
+            [Some(Primary), Some(Writer), None],
+            true,
+            Verdict::Degraded,
+            "unreached",
+        ),
+        (
+            naming(None),
+            None,
+            [Some(Standby), Some(Standby), None],
+            false,
+            Verdict::Down,
+            "no member has claimed the role",
+        ),
+        (naming(Some(2)), None, [Some(Standby), Some(Standby), None], false, Verdict::Down, "the writer has crashed"),
     ];
-    check_all_rows(rows, |(writers, writer, roles, has_note, case)| {
-        let proxies: Vec<ProxyStatus> = writers.into_iter().map(|index| proxy("proxy", index)).collect();
-        let members = [primary_of_two(0).with(|o| o.proxies = proxies), primary_of_two(1), down_member(2, 9)];
+    check_all_rows(rows, |([first, second], writer, roles, has_note, verdict, case)| {
+        let members = [
+            primary_of_two(0).with(|o| o.writer = first),
+            primary_of_two(1).with(|o| o.writer = second),
+            down_member(2, 9),
+        ];
         let peers = all_reachable(members);
         let overview = overview_of(&diagnose_all(&peers), &peers);
+        assert_eq!(overview.verdict, verdict, "{case}");
         assert_eq!((overview.writer.as_deref(), overview.writer_note.is_some()), (writer, has_note), "{case}");
         assert_eq!(overview.members.iter().map(|row| row.role).collect::<Vec<_>>(), roles, "{case}");
     });

@@ -101,7 +101,7 @@ impl Supervisor {
             SupervisorStage::Running(server)
                 if server.last_wsrep().is_some_and(WsrepStatus::is_primary) && server.client_drain.is_none() =>
             {
-                // The health check now reports the shutdown, so the proxies move their clients to another member.
+                // The health check now reports the shutdown, so the agent hands over the writer role.
                 server.client_drain = Some(PendingClientDrain { reason, kill_timeout });
                 self.phase_started_at = self.now;
                 self.commands.push(SupervisorCommand::DrainClients);

@@ -121,7 +121,7 @@ pub struct StartOptions {
     pub position: Option<Position>,
     /// Override for `wsrep_cluster_name`; `None` uses the configured cluster name.
     pub group_name: Option<String>,
-    /// Value for `wsrep_sst_donor`. If empty, Galera picks any donor.
+    /// The members for `wsrep_sst_donor`. If empty, Galera picks any donor.
     pub donors: Vec<String>,
     /// The only members that Galera may connect to until the server has initialized its storage engines, which follows
     /// its first primary view. Includes this member. If empty, any node may connect.

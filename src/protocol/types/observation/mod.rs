@@ -33,9 +33,9 @@ use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
 use super::server_process::ServerProcess;
 use super::unsupported_tables::UnsupportedTables;
+use super::writer::WriterStatus;
 use crate::backup_status::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
-use crate::rules::switchover::ProxyStatus;
 use crate::state::MemberState;
 
 /// A snapshot of one member, collected by that member's agent.
@@ -60,8 +60,8 @@ pub struct Observation {
     pub lock_wait: Option<WriteStall>,
     /// Number of client sessions, without the local administrator's. Only counted in a primary component.
     pub client_connections: Option<u64>,
-    /// The proxies that recently health-checked this member, each with its writer.
-    pub proxies: Vec<ProxyStatus>,
+    /// `None` in a deployment without proxies, where all members accept writes.
+    pub writer: Option<WriterStatus>,
     /// Whether the agent keeps clients away from this member because of a write stall. This continues for a while after
     /// the stall ends, to avoid flapping.
     pub stall_damping_active: bool,
@@ -96,6 +96,16 @@ pub struct Observation {
 }
 
 impl Observation {
+    /// Returns whether this member is the only one that accepts application writes.
+    pub fn is_writer(&self) -> bool {
+        self.writer.as_ref().is_some_and(WriterStatus::is_open)
+    }
+
+    /// Returns whether a switchover, restart or BOSH drain keeps the writer role away from this member.
+    pub fn is_draining(&self) -> bool {
+        self.writer.as_ref().is_some_and(WriterStatus::is_draining)
+    }
+
     /// Returns the stall if this member's appliers are deadlocked. Clients can write to the error log, so the logged
     /// conflict counts only while the process list shows a metadata lock wait that no client session explains.
     pub fn applier_deadlock(&self) -> Option<&WriteStall> {

@@ -20,7 +20,7 @@ fuzz_target!(|data: &[u8]| -> Corpus {
     match kind {
         "member" => drop(load_config::<MemberConfig>(content).map(|config| check_member(&config))),
         "agent" => drop(load_config::<AgentConfig>(content)),
-        "proxy" => drop(load_config::<ProxyConfig>(content).map(|c| (c.writer_map_path(), c.member_name(1).len()))),
+        "proxy" => drop(load_config::<ProxyConfig>(content)),
         "arbitrator" => {
             if let Some(config) = load_config::<ArbitratorConfig>(content) {
                 assert!(config.own_arbitrator().is_some());

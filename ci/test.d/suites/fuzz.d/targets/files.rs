@@ -217,13 +217,8 @@ fn check_next_state(content: &[u8]) {
     BoshDeleteIntent::remove_saved(&paths);
 }
 
-/// Parses the input as HAProxy's stick table and statistics, separated by an empty line, and as the writer map file.
-fn check_haproxy(text: &str) {
-    let (table, statistics) = text.split_once("\n\n").unwrap_or((text, ""));
-    let _ = haproxy_state::parse_haproxy_state(table, statistics).servers_with_misrouted_sessions();
-    if let Some(saved) = haproxy_state::parse_writer_map(text) {
-        assert_eq!(haproxy_state::parse_writer_map(&haproxy_state::render_writer_map(Some(saved))), Some(saved));
-    }
+fn check_haproxy(statistics: &str) {
+    let _ = haproxy_state::parse_haproxy_state(statistics);
 }
 
 /// The input is the result of `SHOW GLOBAL STATUS` as a JSON object.

@@ -1,0 +1,212 @@
+# frozen_string_literal: true
+
+require_relative 'support/client_load'
+require_relative 'support/writer_helpers'
+
+RSpec.describe 'the single writer', type: :cluster do
+  include WriterHelpers
+  ClusterSpec.with_lab(self, 'writer', ops: ClusterSpec::DEFAULT, properties: ClusterSpec::CLIENT_PROPERTIES.merge('proxy.reader_port' => 3308, 'mariadb.event_scheduler' => true))
+
+  before do
+    rows(0, "#{Lab::LedgerWriter::CREATE_TABLE}; CREATE TABLE IF NOT EXISTS ledger.accounts (id INT PRIMARY KEY); REPLACE INTO ledger.accounts VALUES (1)")
+    @writer = current_writer
+  end
+  after do
+    lab.heal
+    lab.members.each { |member| lab.exec(member, 'pkill', '-CONT', '-x', 'galera-agent') }
+    wait_healthy
+  end
+
+  attr_reader :writer
+
+  def standbys = lab.members - [writer]
+  def insert = "INSERT INTO ledger.entries VALUES ('#{SecureRandom.hex(6)}')"
+  def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+
+  it 'refuses writes and locks on a standby, directly and through the reader port', :gate do
+    [connect(standbys.first), connect('proxy/0', port: 3308)].each do |session|
+      expect(session.query('SELECT COUNT(*) FROM ledger.accounts')).to eq([['1']])
+      [insert, 'SELECT id FROM ledger.accounts FOR UPDATE'].each { |statement| expect { session.query(statement) }.to raise_error(Lab::Connection::Lost, 'ERROR 1290') }
+    end
+    rows(standbys.first, 'SET GLOBAL read_only = OFF')
+    wait('the agent to close the standby again') { open_members == [writer] }
+  end
+
+  it 'ends the sessions that hold locks before another member grants the same locks', :gate do
+    holder = connect('proxy/0')
+    holder.query("SELECT GET_LOCK('migration', 0)", 'BEGIN', 'SELECT id FROM ledger.accounts FOR UPDATE')
+    switchover = Thread.new { ctl(writer, 'switchover', '--wait', '1h', limit: 200) }
+    wait('the switchover to wait for the transaction') { writer_status(writer)['successor'] }
+    second = connect('proxy/0')
+    expect(second.query("SELECT #{Lab::MEMBER_NAME}, GET_LOCK('migration', 0)")).to eq([[writer, '0']])
+    expect { second.query('SELECT id FROM ledger.accounts FOR UPDATE NOWAIT') }.to raise_error(Lab::Connection::Lost, 'ERROR 1205')
+    holder.query(insert, 'COMMIT')
+    expect(switchover.value).to be_ok
+    expect(connect('proxy/0').query("SELECT #{Lab::MEMBER_NAME}, GET_LOCK('migration', 0)")).to match([[satisfy { |name| standbys.include?(name) }, '1']])
+    expect { holder.query('SELECT 1') }.to raise_error(Lab::Connection::Lost)
+  end
+
+  it 'does not open the next writer while flow control holds back a commit of the old one', :gate do
+    session, blocker = connect('proxy/0'), Lab::PersistentClient.new(lab.vm(standbys.last), Lab::SOCKET_CLIENT)
+    blocker.query('LOCK TABLES ledger.entries WRITE')
+    commits = Thread.new { loop { session.query(insert) } rescue Lab::Connection::Lost }
+    wait('flow control') { wsrep(writer, 'local_send_queue').to_i.positive? }
+    switchover = Thread.new { ctl(writer, 'switchover', standbys.first, '--wait', '1s', limit: 200) }
+    wait('the writer to wait for the commit') { log(writer, 'galera-agent/galera-agent.log').include?('is still committing') }
+    expect(writer_status(writer)['phase']).to eq('closing')
+    blocker.close
+    expect(switchover.value).to be_ok
+  ensure
+    blocker&.close
+    [commits, switchover].each { |thread| thread&.join }
+  end
+
+  it 'lets each schema change finish on all members when the writer changes during a migration' do
+    is_done = false
+    migration = Thread.new do
+      until is_done
+        begin
+          session = connect('proxy/0')
+          session.query("/* migration */ CREATE TABLE ledger.t#{name = SecureRandom.hex(4)} (id INT PRIMARY KEY)", "ALTER TABLE ledger.t#{name} ADD c INT") until is_done
+        rescue Lab::Connection::Lost
+          retry
+        end
+      end
+    end
+    6.times { expect(ctl(current_writer, 'switchover', limit: 200)).to be_ok }
+    is_done = true
+    migration.join
+    columns = lab.members.map { |member| rows(member, "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.accounts; SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = 'ledger' ORDER BY 1, 2") }
+    expect(columns.flatten(1).tally.reject { |_, count| count == 3 }).to eq({})
+  ensure
+    is_done = true
+  end
+
+  it 'keeps serving while it rolls back a large transaction for a switchover' do
+    batch = connect('proxy/0')
+    batch.query('CREATE TABLE ledger.batch (id INT PRIMARY KEY, v BIGINT, KEY (v))', 'INSERT INTO ledger.batch VALUES (0, 0)')
+    statement = Thread.new { batch.query('INSERT INTO ledger.batch SELECT seq, CRC32(seq) FROM ledger.seq_1_to_100000000') rescue Lab::Connection::Lost }
+    wait('the transaction to be large') { value(writer, 'SELECT MAX(trx_rows_modified) FROM information_schema.INNODB_TRX').to_i > 200_000 }
+    switchover = Thread.new { ctl(writer, 'switchover', '--wait', '1s', limit: 400) }
+    wait('the rollback') { value(writer, "SELECT COUNT(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'ROLLING BACK'") == '1' }
+    expect(writer_status(writer)).to include('phase' => 'open', 'awaited_rows' => be_positive)
+    expect(switchover.value).to be_ok
+  ensure
+    statement&.join
+  end
+
+  it 'ends a session that is inside a routine of the local administrator' do
+    rows(writer, 'CREATE PROCEDURE ledger.pause() DO SLEEP(600)')
+    session = connect(writer)
+    call = Thread.new { session.query('CALL ledger.pause()') rescue Lab::Connection::Lost }
+    running = -> { value(writer, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'") }
+    wait('the routine to run') { running.call == '1' }
+    expect(ctl(writer, 'switchover')).to be_ok
+    expect(running.call).to eq('0')
+  ensure
+    call&.join
+  end
+
+  it 'keeps one writer when each proxy loses a different member', :gate do
+    term = writer_status(writer)['term']
+    lab.cut_link('proxy/0', standbys.first)
+    lab.cut_link('proxy/1', writer)
+    wait('proxy/1 to fail its health check') { health('proxy/1') == 'no writer 503' }
+    expect([served_by('proxy/0'), served_by('proxy/1'), open_members, writer_status(writer)['term']]).to eq([writer, nil, [writer], term])
+  end
+
+  it 'serves no client through a proxy that loses the writer and the other proxy', :gate do
+    [writer, 'proxy/0'].each { |other| lab.cut_link('proxy/1', other) }
+    wait('proxy/1 to fail its health check') { health('proxy/1') == 'no writer 503' }
+    expect([served_by('proxy/0'), served_by('proxy/1'), open_members]).to eq([writer, nil, [writer]])
+    lab.heal
+    wait('proxy/1 to serve again') { served_by('proxy/1') == writer }
+  end
+
+  # Covers: H17
+  it 'keeps the sessions of the writer while its agent and supervisor are restarted', :gate do
+    session = connect('proxy/0').tap { |it| it.query('BEGIN', insert) }
+    lab.monit(writer, 'stop', 'galera-agent')
+    wait('the proxy to notice') { log('proxy/0', 'proxy/haproxy.log').lines.grep(%r{members/#{writer.tr('/', '-')} is (UP|DOWN)}).last&.include?('DOWN') }
+    expect(served_by('proxy/0')).to eq(writer)
+    lab.exec(writer, 'pkill', '-KILL', '-x', 'galera-start')
+    lab.monit(writer, 'start', 'galera-agent')
+    wait('the agent and the supervisor to be back') { writer_status(writer)['candidacy'] && supervisor(writer) }
+    expect(session.query('COMMIT', "SELECT #{Lab::MEMBER_NAME}")).to eq([[writer]])
+  end
+
+  it 'kills a writer that loses quorum while its agent hangs, before it can rejoin', :gate do
+    server, session = lab.mariadbd(writer), connect(writer)
+    lab.exec(writer, 'pkill', '-STOP', '-x', 'galera-agent')
+    standbys.each { |standby| lab.cut_link(writer, standby) }
+    wait('another writer') { standbys.include?(served_by('proxy/0')) }
+    expect { session.query('SELECT COUNT(*) FROM ledger.entries') }.to raise_error(Lab::Connection::Lost)
+    wait('the old writer to notice') { lab.mariadbd(writer) != server || wsrep(writer, 'cluster_status') == 'non-Primary' }
+    lab.heal
+    wait('the old writer to be killed') { log(writer, 'mariadb/mariadb.err.log').include?('writer.killed') && lab.mariadbd(writer) != server }
+  end
+
+  # Covers: H1, H8
+  it 'moves the role to a member that a proxy reaches, but not in maintenance mode and not back' do
+    expect(ctl(writer, 'maintenance', 'on', '--reason', 'test')).to be_ok
+    proxies.each { |proxy| lab.cut_link(proxy, writer) }
+    lab.cut_link('proxy/0', standbys.first)
+    lab.cut_link('proxy/1', standbys.first)
+    wait('status to report the writer as unreached') { ctl(writer, 'status').text.include?("no proxy reaches #{writer}") }
+    expect(open_members).to eq([writer])
+    expect(ctl(writer, 'maintenance', 'off')).to be_ok
+    wait('the role to move') { served_by('proxy/0') == standbys.last }
+    lab.heal
+    wait('the old writer to have lasting contact') { writer_status(writer)['proxy_contact'] == 'lasting' }
+    expect(open_members).to eq([standbys.last])
+  end
+
+  it 'keeps a draining proxy serving until BOSH DNS has had time to drop it' do
+    drain = Thread.new { lab.drain('proxy/0') }
+    wait('the DNS health check to fail') { !lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/dns/healthy').ok? }
+    expect(served_by('proxy/0')).to eq(writer)
+    expect(drain.value).to eq("0\n")
+    expect(log('proxy/0', 'proxy/drain.log')[/HAProxy exited after (\d+)/, 1].to_i).to be >= 25
+  ensure
+    drain&.join
+    lab.start('proxy/0')
+  end
+
+  it 'reports a cluster without a writer as down' do
+    standbys.each { |standby| lab.exec(standby, 'pkill', '-STOP', '-x', 'galera-agent') }
+    # The agent's claim waits for this lock.
+    lock = Lab::PersistentClient.new(lab.vm(writer), Lab::SOCKET_CLIENT)
+    lock.query('BEGIN; SELECT term FROM mariadb_galera.writer FOR UPDATE; DO 1')
+    lab.exec(writer, 'rm', '/var/vcap/sys/run/mariadb/writer')
+    wait('status to report the outage') { ctl(writer, 'status').text.match?(/DOWN.*no writer/) }
+    wait('the metric to report it') { metrics(writer).include?("mariadb_galera_has_writer 0\n") }
+    lock.close
+    current_writer([writer])
+  ensure
+    lock&.close
+  end
+
+  it 'runs scheduled events on the writer only, and on the new one after a switchover' do
+    connect('proxy/0').query("CREATE EVENT ledger.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ledger.entries VALUES (CONCAT('tick ', #{Lab::MEMBER_NAME}, ' ', UUID()))")
+    ran_on = -> { rows(writer, "SELECT DISTINCT SUBSTRING(note, 6, 7) FROM ledger.entries WHERE note LIKE 'tick %'").flatten }
+    wait('the event to run') { ran_on.call == [writer] }
+    expect(ctl(writer, 'switchover', standbys.last)).to be_ok
+    wait('the event to run on the new writer') { ran_on.call.sort == [writer, standbys.last].sort }
+    expect(lab.members.select { |member| value(member, 'SELECT @@event_scheduler') == 'ON' }).to eq([standbys.last])
+  ensure
+    lab.sql(writer, 'DROP EVENT IF EXISTS ledger.tick')
+  end
+
+  it 'elects a writer again after the record was dropped' do
+    rows(writer, 'DROP TABLE mariadb_galera.writer')
+    wait('a new record') { lab.sql(writer, 'SELECT term FROM mariadb_galera.writer').out == "1\n" }
+    connect('proxy/0').query(insert) if current_writer
+  end
+
+  it 'moves the role away from a writer that rejects queries' do
+    rows(writer, 'SET GLOBAL wsrep_reject_queries = ALL')
+    wait('another writer') { standbys.include?(served_by('proxy/0')) }
+  ensure
+    rows(writer, 'SET GLOBAL wsrep_reject_queries = NONE')
+  end
+end

@@ -1,0 +1,75 @@
+//! The routes through which the proxies and the other members follow the writer role, and a switchover moves it.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+use axum::extract::{RawQuery, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use host::agent_api::routes::{self, AcceptedResponse, DrainClientsBody, WriterQuery, WriterStatusResponse};
+use host::log;
+use protocol::types::writer::WriterStatus;
+use tokio::time::timeout;
+
+use crate::http::auth::unauthorized_response;
+use crate::http::connections::ConnectionAuth;
+use crate::http::responses::{JsonBody, error_response};
+use crate::state::AgentState;
+
+/// Returns the member's [`WriterStatus`]. If the caller already has it, waits for a change first.
+pub(crate) async fn handle_status(
+    State(agent): State<Arc<AgentState>>,
+    Extension(connection): Extension<ConnectionAuth>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let is_proxy = agent.credentials.matches_proxy_headers(&headers);
+    let identity = [(routes::INSTANCE_ID_HEADER, agent.instance_id.as_str())];
+    if !is_proxy && !agent.credentials.matches_headers(&headers) {
+        return (identity, unauthorized_response()).into_response();
+    }
+    connection.mark_authenticated();
+    let query = WriterQuery::parse(query.as_deref().unwrap_or_default());
+    if is_proxy && query.reaches_sql {
+        agent.writer.requests.on_proxy_request();
+    }
+    let mut statuses = agent.writer.status.clone();
+    let is_news = |status: &Option<WriterStatus>| status.as_ref().is_some_and(|s| Some(revision(s)) != query.revision);
+    // After a timeout, the caller gets the unchanged status.
+    let _ = timeout(routes::WRITER_WAIT, statuses.wait_for(is_news)).await;
+    let status = statuses.borrow().clone();
+    let response = match status {
+        Some(status) => Json(WriterStatusResponse { revision: revision(&status), status }).into_response(),
+        None => error_response(StatusCode::SERVICE_UNAVAILABLE, "this member takes part in no writer election"),
+    };
+    (identity, response).into_response()
+}
+
+fn revision(status: &WriterStatus) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    status.hash(&mut hasher);
+    hasher.finish()
+}
+
+pub(crate) async fn handle_closing(State(agent): State<Arc<AgentState>>) -> Json<AcceptedResponse> {
+    agent.writer.expect_change();
+    Json(AcceptedResponse { message: "polling the writer".into() })
+}
+
+pub(crate) async fn handle_drain_clients(
+    State(agent): State<Arc<AgentState>>,
+    body: JsonBody<DrainClientsBody>,
+) -> Response {
+    let body = match body {
+        Ok(Json(body)) => body,
+        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    let draining = body.draining;
+    if agent.writer.requests.update_drain(body) {
+        agent.writer.expect_change();
+        // Log on a blocking thread, because the log disk may hang.
+        tokio::task::spawn_blocking(move || log::info("draining.changed", &[("on", &draining)]));
+    }
+    Json(AcceptedResponse { message: if draining { "draining" } else { "not draining" }.into() }).into_response()
+}

@@ -1,0 +1,399 @@
+//! The thread that opens and closes the local server. [`protocol::rules::writer`] decides, and explains why at most one
+//! member is open.
+
+pub(crate) mod requests;
+mod server_gate;
+mod session_grace;
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use galera::wsrep::WsrepLocalState;
+use host::agent_api::client::{AgentClient, block_on};
+use host::agent_api::routes::{self, AcceptedResponse, WriterStatusResponse};
+use host::config::MemberConfig;
+use host::log;
+use host::state::journal::Journal;
+use host::state::writer_marker::WriterMarker;
+use protocol::rules::data_rank::data_rank;
+use protocol::rules::health::{HealthState, MemberHealth};
+use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
+use protocol::types::cluster_topology::Member;
+use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
+use serde_json::json;
+use tokio::sync::watch;
+
+use self::requests::WriterRequests;
+use self::server_gate::ServerGate;
+use self::session_grace::{GraceState, SessionGrace};
+use crate::state::AgentState;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Poll interval while the role is about to move. It adds to the clients' pause.
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const FAST_POLL_PERIOD: Duration = Duration::from_secs(3);
+/// Interval at which a standby asks its peers whether the writer has closed, in case the announcement was lost.
+const PEER_POLL_INTERVAL: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time for which the writer must fail its health check before it hands over.
+const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
+/// The same, if only new logins fail. Under load they time out, and a handover would cause the next burst of logins.
+const SLOW_LOGIN_DELAY: Duration = Duration::from_secs(60);
+
+/// The rest of the agent's view of the writer thread.
+#[derive(Debug)]
+pub(crate) struct WriterHandle {
+    /// `None` before the first poll, and in a deployment that elects no writer.
+    pub(crate) status: watch::Receiver<Option<WriterStatus>>,
+    pub(crate) requests: WriterRequests,
+    wake: SyncSender<()>,
+}
+
+impl WriterHandle {
+    pub(crate) fn new() -> (WriterHandle, WriterChannels) {
+        let ((publish, status), (wake, wakeups)) = (watch::channel(None), sync_channel(1));
+        (WriterHandle { status, requests: WriterRequests::default(), wake }, WriterChannels { publish, wakeups })
+    }
+
+    /// Makes the thread poll at once, and frequently for the next seconds.
+    pub(crate) fn expect_change(&self) {
+        // If the channel is full, a wakeup is already pending.
+        let _ = self.wake.try_send(());
+    }
+
+    pub(crate) fn may_be_open(&self) -> bool {
+        self.status.borrow().as_ref().is_some_and(|status| status.phase != WriterPhase::Closed)
+    }
+}
+
+/// The thread's ends of the channels in a [`WriterHandle`].
+pub(crate) struct WriterChannels {
+    publish: watch::Sender<Option<WriterStatus>>,
+    wakeups: Receiver<()>,
+}
+
+/// Starts the thread, unless all members accept writes and no member needs to be chosen for scheduled events.
+pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::io::Result<()> {
+    let config = &agent.member_config;
+    if !config.single_writer && !config.event_scheduler {
+        return Ok(());
+    }
+    let marker = WriterMarker::in_dir(&config.paths.run_dir);
+    let phase = if marker.is_set() { WriterPhase::Open } else { WriterPhase::Closed };
+    let election = WriterElection {
+        agent: Arc::clone(agent),
+        client: AgentClient::new(&config.agents, PEER_TIMEOUT, config.mariadb.galera_port),
+        publish: channels.publish,
+        status: WriterStatus { member: config.instance.clone(), phase, ..WriterStatus::default() },
+        marker,
+        grace: None,
+        vacant_since: None,
+        unhealthy_since: None,
+        peers_due_at: Instant::now(),
+        polls_fast_until: Instant::now(),
+    };
+    std::thread::Builder::new().name("writer".into()).spawn(move || election.run(&channels.wakeups)).map(drop)
+}
+
+struct WriterElection {
+    agent: Arc<AgentState>,
+    client: AgentClient,
+    publish: watch::Sender<Option<WriterStatus>>,
+    status: WriterStatus,
+    marker: WriterMarker,
+    /// The grace period of the handover in progress.
+    grace: Option<SessionGrace>,
+    vacant_since: Option<Instant>,
+    unhealthy_since: Option<Instant>,
+    peers_due_at: Instant,
+    polls_fast_until: Instant,
+}
+
+impl WriterElection {
+    fn run(mut self, wakeups: &Receiver<()>) {
+        let (mut gate, mut last_failure) = (None, None);
+        loop {
+            let failure = self.poll(&mut gate).err().map(|error| format!("{error:#}"));
+            self.publish_status();
+            if let Some(reason) = failure.as_ref().filter(|_| failure != last_failure) {
+                let reason = reason.clone();
+                self.report(move |_| log::warn("writer.step_failed", &[("reason", &reason)]));
+            }
+            let is_fast = failure.is_none() && Instant::now() < self.polls_fast_until;
+            last_failure = failure;
+            match wakeups.recv_timeout(if is_fast { FAST_POLL_INTERVAL } else { POLL_INTERVAL }) {
+                Ok(()) => self.polls_fast_until = Instant::now() + FAST_POLL_PERIOD,
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+        }
+    }
+
+    fn config(&self) -> &MemberConfig {
+        &self.agent.member_config
+    }
+
+    /// Reads the facts, and runs the action that the rule decides. `kept_gate` holds the SQL connection between polls.
+    fn poll(&mut self, kept_gate: &mut Option<ServerGate>) -> Result<()> {
+        self.status.proxy_contact = self.agent.writer.requests.proxy_contact();
+        let result = self.connect(kept_gate).and_then(|gate| gate.map_or(Ok(()), |gate| self.poll_server(gate)));
+        // A server that has exited is closed, and its next start is too.
+        if kept_gate.take_if(|gate| gate.is_broken()).is_some() || kept_gate.is_none() {
+            self.status.candidacy = None;
+            if !self.marker.is_set() {
+                (self.status.term, self.status.holder) = (None, None);
+                self.on_closed("mariadbd has exited");
+                return Ok(());
+            }
+        }
+        result
+    }
+
+    fn connect<'a>(&self, kept_gate: &'a mut Option<ServerGate>) -> Result<Option<&'a mut ServerGate>> {
+        if kept_gate.is_none() {
+            let mut gate = ServerGate::connect(self.config())?;
+            if let Some(gate) = gate.as_mut().filter(|_| self.marker.is_set() && self.config().single_writer) {
+                gate.accept_queries()?;
+            }
+            *kept_gate = gate;
+        }
+        Ok(kept_gate.as_mut())
+    }
+
+    fn poll_server(&mut self, gate: &mut ServerGate) -> Result<()> {
+        let (is_server_open, view) = (gate.is_open()?, gate.read_view()?);
+        let (agent, has_marker) = (Arc::clone(&self.agent), self.marker.is_set());
+        let (health, request) = (agent.health(), agent.writer.requests.drain_request());
+        self.set_view(view.as_ref());
+        self.status.candidacy = self.candidacy(&health, request.is_some()).filter(|_| view.is_some());
+        let handover_reason = self.handover_reason(&health, request.is_some());
+        let peers = view.as_ref().map(|view| self.poll_peers_if_needed(view, handover_reason)).unwrap_or_default();
+        let named_successor = request.as_ref().and_then(|request| request.successor.clone());
+        let own_successor = if has_marker { named_successor } else { self.status.successor.clone() };
+        let mut facts = WriterFacts {
+            me: &agent.member_config.instance,
+            has_marker,
+            is_server_open,
+            view: view.as_ref(),
+            peers: &peers,
+            candidacy: self.status.candidacy,
+            handover_reason,
+            requested_successor: own_successor.as_deref(),
+            in_maintenance: handover_reason.is_some() && agent.is_in_maintenance(),
+            vacant_for: Duration::ZERO,
+        };
+        if is_vacant(&facts) && self.vacant_since.is_none() {
+            self.polls_fast_until = Instant::now() + FAST_POLL_PERIOD;
+        }
+        self.vacant_since = is_vacant(&facts).then(|| self.vacant_since.unwrap_or_else(Instant::now));
+        facts.vacant_for = self.vacant_since.map_or(Duration::ZERO, |since| since.elapsed());
+        let action = decide_writer_action(&facts);
+        let grace = self.grace.take();
+        self.status.awaited_rows = 0;
+        let closing_reason = match &action {
+            WriterAction::StayOpen => {
+                (self.status.phase, self.status.successor) = (WriterPhase::Open, None);
+                return gate.set_event_scheduler(true);
+            }
+            WriterAction::StayClosed => {
+                self.on_closed("mariadbd was restarted");
+                return gate.set_event_scheduler(false);
+            }
+            WriterAction::HandOver { reason, successor } => {
+                let period = request.filter(|_| *reason == HandoverReason::Requested).map(|request| request.grace);
+                let grace = grace.unwrap_or_else(|| SessionGrace::new(period.unwrap_or_default()));
+                self.status.successor.clone_from(successor);
+                if !self.advance_grace(gate, grace)? {
+                    return Ok(());
+                }
+                reason.to_string()
+            }
+            WriterAction::Close if view.is_none() => "the member is outside the primary component".to_owned(),
+            WriterAction::Close => "the member does not hold the role".to_owned(),
+            WriterAction::Claim { .. } => String::new(),
+        };
+        action.steps().iter().try_for_each(|step| self.run_step(*step, gate, view.as_ref(), &closing_reason))
+    }
+
+    fn run_step(
+        &mut self,
+        step: WriterStep,
+        gate: &mut ServerGate,
+        view: Option<&WriterView>,
+        reason: &str,
+    ) -> Result<()> {
+        let claimed_view = || view.context("the member is outside the primary component");
+        match step {
+            WriterStep::CheckLag => {
+                let result = block_on(self.agent.check_caught_up())?;
+                ensure!(result.is_ok(), "this member has not applied all commits yet");
+            }
+            WriterStep::SetMarker => {
+                // Peers must not hear that this member is closed once its claim may have committed.
+                self.set_phase(WriterPhase::Opening);
+                self.marker.set(gate.process()).inspect_err(|_| self.set_phase(WriterPhase::Closed))?;
+            }
+            WriterStep::CompareAndSet => gate.claim(claimed_view()?, &self.status.member)?,
+            WriterStep::ConfirmClaim => {
+                let current = gate.read_current_view()?;
+                let is_won =
+                    current.term() == claimed_view()?.term() + 1 && current.holder() == Some(&self.status.member);
+                ensure!(is_won, "another member claimed the role first");
+                self.set_view(Some(&current));
+            }
+            WriterStep::OpenServer => {
+                gate.open()?;
+                self.status.successor = None;
+                self.set_phase(WriterPhase::Open);
+                let (term, record) = (claimed_view()?.term() + 1, claimed_view()?.record.clone());
+                let previous = record.map_or("none".into(), |record| record.holder.name);
+                self.report(move |journal| {
+                    log::info("writer.opened", &[("term", &term), ("previous", &previous)]);
+                    journal.record_event("writer.opened", json!({"term": term, "previous": previous}));
+                });
+            }
+            WriterStep::CloseServer => {
+                // A claim that failed has admitted no client.
+                if self.status.phase == WriterPhase::Opening && !gate.is_open()? {
+                    return Ok(());
+                }
+                self.set_phase(WriterPhase::Closing);
+                gate.close()?;
+            }
+            WriterStep::RemoveMarker => {
+                self.marker.remove()?;
+                self.on_closed(reason);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the grace period has ended. New clients are held for its last part.
+    fn advance_grace(&mut self, gate: &mut ServerGate, mut grace: SessionGrace) -> Result<bool> {
+        let state = grace.advance(Instant::now(), || gate.list_transactions())?;
+        if let GraceState::Overdue(sessions) = &state {
+            gate.kill_sessions(sessions.iter().copied())?;
+        }
+        self.status.awaited_rows = grace.awaited_rows();
+        if grace.holds_new_clients() && self.status.phase == WriterPhase::Open {
+            self.set_phase(WriterPhase::Closing);
+            self.announce_handover();
+        }
+        (self.grace, self.polls_fast_until) = (Some(grace), Instant::now() + FAST_POLL_PERIOD);
+        Ok(state == GraceState::Ended)
+    }
+
+    fn on_closed(&mut self, reason: &str) {
+        let was_open = matches!(self.status.phase, WriterPhase::Open | WriterPhase::Closing);
+        self.set_phase(WriterPhase::Closed);
+        if was_open {
+            // The peers have slowed down again if the closing took long.
+            self.announce_handover();
+            let (reason, successor) = (reason.to_owned(), self.status.successor.clone().unwrap_or("none".into()));
+            self.report(move |journal| {
+                log::info("writer.closed", &[("reason", &reason), ("successor", &successor)]);
+                journal.record_event("writer.closed", json!({"reason": reason, "successor": successor}));
+            });
+        }
+    }
+
+    fn set_view(&mut self, view: Option<&WriterView>) {
+        (self.status.term, self.status.holder) =
+            (view.map(WriterView::term), view.and_then(WriterView::holder).map(str::to_owned));
+        if self.status.holder.as_ref() != Some(&self.status.member) {
+            self.status.successor = None;
+        }
+    }
+
+    fn set_phase(&mut self, phase: WriterPhase) {
+        self.status.phase = phase;
+        self.publish_status();
+    }
+
+    fn publish_status(&self) {
+        let is_changed =
+            self.publish.send_if_modified(|old| old.replace(self.status.clone()).as_ref() != Some(&self.status));
+        if is_changed {
+            self.agent.observe_soon();
+        }
+    }
+
+    fn candidacy(&self, health: &MemberHealth, is_draining: bool) -> Option<Candidacy> {
+        let snapshot = self.agent.latest_snapshot().filter(|_| health.healthy)?;
+        let is_reached = matches!(self.status.proxy_contact, ProxyContact::Lasting | ProxyContact::New);
+        Some(Candidacy {
+            is_draining,
+            is_last_resort: health.state.is_write_impaired() || health.state == HealthState::OutOfRotation,
+            is_unreached_by_proxies: !is_reached,
+            data_rank: data_rank(&snapshot.observation),
+            is_donor: snapshot.observation.wsrep.as_ref()?.local_state != WsrepLocalState::Synced,
+        })
+    }
+
+    fn handover_reason(&mut self, health: &MemberHealth, is_draining: bool) -> Option<HandoverReason> {
+        self.unhealthy_since = (!health.healthy).then(|| self.unhealthy_since.unwrap_or_else(Instant::now));
+        let is_slow = matches!(health.state, HealthState::Unresponsive | HealthState::Unreachable);
+        let delay = if is_slow { SLOW_LOGIN_DELAY } else { UNHEALTHY_DELAY };
+        if health.state == HealthState::Stopping {
+            Some(HandoverReason::Stopping)
+        } else if is_draining {
+            Some(HandoverReason::Requested)
+        } else if self.unhealthy_since.is_some_and(|since| since.elapsed() >= delay) {
+            Some(HandoverReason::Unhealthy)
+        } else {
+            let is_unreached = self.status.proxy_contact == ProxyContact::LastinglyLost;
+            (is_unreached && self.config().single_writer).then_some(HandoverReason::Unreached)
+        }
+    }
+
+    /// Returns the statuses of the peers in the view. While the role is not about to move, it mostly returns none, with
+    /// which the rule changes nothing.
+    fn poll_peers_if_needed(
+        &mut self,
+        view: &WriterView,
+        handover_reason: Option<HandoverReason>,
+    ) -> Vec<WriterStatus> {
+        let (now, is_holder) = (Instant::now(), view.holder() == Some(&self.status.member));
+        let is_needed = match self.status.phase {
+            WriterPhase::Closed => {
+                let may_be_vacant = is_holder || view.holder().is_none() || self.vacant_since.is_some();
+                let is_due = now >= self.peers_due_at || now < self.polls_fast_until;
+                self.status.candidacy.is_some() && (may_be_vacant || is_due)
+            }
+            _ => handover_reason.is_some(),
+        };
+        if !is_needed {
+            return Vec::new();
+        }
+        let peers: Vec<&Member> = self.peers().filter(|peer| view.node(&peer.name).is_some()).collect();
+        let responses =
+            self.client.with_connection_reuse().get_from_all::<WriterStatusResponse>(&peers, routes::WRITER);
+        let answered = peers.iter().zip(responses).filter_map(|(peer, response)| {
+            response.ok().map(|response| response.status).filter(|status| status.member == peer.name)
+        });
+        let statuses = answered.collect();
+        self.peers_due_at = Instant::now() + PEER_POLL_INTERVAL;
+        statuses
+    }
+
+    fn peers(&self) -> impl Iterator<Item = &Member> {
+        self.config().cluster.members.iter().filter(|member| member.name != self.status.member)
+    }
+
+    /// Makes the peers poll frequently. A peer that misses this notices the vacancy after `PEER_POLL_INTERVAL`.
+    fn announce_handover(&self) {
+        for peer in self.peers() {
+            let (client, peer) = (self.client.clone(), peer.clone());
+            let announce = move || drop(client.post::<_, AcceptedResponse>(&peer, routes::WRITER_CLOSING, &()));
+            let _ = std::thread::Builder::new().name("announce".into()).spawn(announce);
+        }
+    }
+
+    /// Logs and journals an event on another thread, because a hung disk must not keep the server open.
+    fn report(&self, record: impl FnOnce(Journal) + Send + 'static) {
+        let journal = Journal::for_agent(&self.config().paths.state_dir);
+        let _ = std::thread::Builder::new().name("writer-event".into()).spawn(move || record(journal));
+    }
+}

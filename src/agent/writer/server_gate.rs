@@ -1,0 +1,312 @@
+//! The SQL with which the agent claims the writer role, and opens and closes the local server.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use galera::node_name::instance_of;
+use host::config::MemberConfig;
+use host::processes::find_mariadbd;
+use host::sql::{self, LossyUtf8Column, quote_literal, to_readable_error};
+use mysql::Conn;
+use mysql::prelude::{FromRow, Queryable};
+use protocol::types::observation::SqlProbe;
+use protocol::types::server_process::ProcessId;
+use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
+
+use super::session_grace::OpenTransaction;
+
+/// Galera's error for a statement on a server that is outside the primary component, or rejects queries.
+const ER_UNKNOWN_COM_ERROR: u16 = 1047;
+const ER_NO_SUCH_TABLE: u16 = 1146;
+const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Time after which sessions that have not ended fail the attempt to close.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// See `SAMPLE_INTERVAL` in [`super::session_grace`].
+const ROLLBACK_CHECK_INTERVAL: Duration = Duration::from_millis(150);
+/// Time for which a dropped record table stays missing. A dump that is being loaded creates the table itself and then
+/// locks it, which would deadlock with a concurrent `CREATE TABLE`.
+const RECREATE_DELAY: Duration = Duration::from_secs(10);
+
+/// An arbitrator is the only node without an address for clients.
+const VIEW_QUERY: &str = "SELECT m.node_name, m.node_uuid, w.term, w.member, w.node_uuid \
+    FROM mysql.wsrep_cluster_members m LEFT JOIN mariadb_galera.writer w ON w.id = 1 WHERE m.node_incoming_address <> ''";
+/// A session that runs a scheduled event has the definer's name. The command is also `Connect` during a login.
+const IS_EVENT: &str = "COMMAND = 'Connect' AND DB IS NOT NULL AND USER NOT IN ('system user', 'unauthenticated user')";
+/// An earlier connection of this gate could still execute a statement that opens the server.
+const IS_EARLIER_GATE: &str = "USER = SUBSTRING_INDEX(USER(), '@', 1) AND DB = 'mariadb_galera'";
+/// The local administrator connects through the socket or the administrative port. `USER` alone does not tell, because
+/// a session that runs a stored routine is listed as its definer, with the client's port appended to the definer's host.
+const IS_ADMINISTRATOR: &str =
+    "USER = SUBSTRING_INDEX(USER(), '@', 1) AND (HOST = 'localhost' OR HOST LIKE '127.0.0.1:%')";
+/// A login on the socket is probably the administrator's. Replicas do not write.
+const IS_CLIENT: &str = "USER NOT IN ('system user', 'event_scheduler') AND COMMAND <> 'Binlog Dump' \
+    AND (USER <> 'unauthenticated user' OR HOST LIKE '%:%')";
+/// Matches the statements that Galera replicates before it executes them, after any leading comments. One that is killed
+/// between those steps fails on this member only.
+const TOTAL_ORDER_STATEMENT: &str = r"(?isx) ^ (?> \s | /\*M?!\d* | /\*.*?\*/ | (?:--|\#)[^\n]* )*+ (?:SET\s+STATEMENT\b.*?\bFOR\s+)?
+    (?: (?:CREATE|DROP)(?!\s+(?:OR\s+REPLACE\s+)?TEMPORARY) | ALTER | RENAME | TRUNCATE | OPTIMIZE | REPAIR | ANALYZE\s+TABLES?
+    | GRANT | REVOKE | SET\s+(?:PASSWORD|DEFAULT) | INSTALL | UNINSTALL ) \b";
+
+/// One connection to one `mariadbd` process.
+///
+/// With `single_writer`, a closed server has `read_only` set. Otherwise the role only decides where scheduled events
+/// run, and a closed server has its event scheduler off.
+pub(super) struct ServerGate {
+    connection: Conn,
+    process: ProcessId,
+    single_writer: bool,
+    manages_events: bool,
+    is_scheduler_on: bool,
+    /// When the record table was last read; `None` if it never was.
+    record_read_at: Option<Instant>,
+    is_broken: bool,
+}
+
+impl ServerGate {
+    /// Returns `None` if the server does not accept connections yet.
+    pub(super) fn connect(config: &MemberConfig) -> Result<Option<ServerGate>> {
+        let server = &config.mariadb;
+        // A claim waits for flow control and schema changes, like any commit.
+        let connection = match sql::connect_for_long_statements(&server.socket, &server.admin_user) {
+            Err(error) if matches!(sql::classify_error(&error), SqlProbe::Closed { .. }) => return Ok(None),
+            result => result.map_err(to_readable_error).context("could not connect to mariadbd")?,
+        };
+        // If the server has been restarted since the connect, the next statement fails.
+        let Some((process, _)) = find_mariadbd(&server.defaults_file) else { return Ok(None) };
+        let mut gate = ServerGate {
+            connection,
+            process: process.process_id(),
+            single_writer: config.single_writer,
+            manages_events: config.event_scheduler,
+            is_scheduler_on: false,
+            record_read_at: None,
+            is_broken: false,
+        };
+        gate.execute("SET SESSION autocommit = 1, sql_mode = '', lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;
+        gate.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")?;
+        Ok(Some(gate))
+    }
+
+    pub(super) fn process(&self) -> ProcessId {
+        self.process
+    }
+
+    /// Returns whether the connection has failed, and must be replaced.
+    pub(super) fn is_broken(&self) -> bool {
+        self.is_broken
+    }
+
+    fn try_query<T: FromRow>(&mut self, statement: &str) -> mysql::Result<Vec<T>> {
+        let result =
+            self.connection.query_opt(statement).and_then(|rows| rows.into_iter().map(|row| Ok(row?)).collect());
+        self.is_broken |= result.as_ref().is_err_and(|error| server_error_code(error).is_none());
+        result
+    }
+
+    fn query<T: FromRow>(&mut self, statement: &str) -> Result<Vec<T>> {
+        self.try_query(statement).map_err(to_readable_error)
+    }
+
+    fn execute(&mut self, statement: &str) -> Result<()> {
+        self.query::<mysql::Row>(statement).map(drop).with_context(|| format!("could not run {statement:.40}"))
+    }
+
+    pub(super) fn is_open(&mut self) -> Result<bool> {
+        let row = self.query::<(bool, bool)>("SELECT @@global.read_only, @@global.event_scheduler = 'ON'")?.pop();
+        let (is_read_only, is_scheduler_on) = row.context("the server returned no variables")?;
+        self.is_scheduler_on = is_scheduler_on;
+        Ok(if self.single_writer { !is_read_only } else { is_scheduler_on })
+    }
+
+    /// Reads the record as far as this server has applied it, and creates its table if that is missing. Returns `None`
+    /// outside the primary component.
+    pub(super) fn read_view(&mut self) -> Result<Option<WriterView>> {
+        match self.query_view(VIEW_QUERY) {
+            Ok(view) => {
+                self.record_read_at = Some(Instant::now());
+                Ok(Some(view))
+            }
+            Err(error) if server_error_code(&error) == Some(ER_UNKNOWN_COM_ERROR) => Ok(None),
+            Err(error) if server_error_code(&error) == Some(ER_NO_SUCH_TABLE) => {
+                ensure!(
+                    self.record_read_at.is_none_or(|at| at.elapsed() >= RECREATE_DELAY),
+                    "the table mariadb_galera.writer has been dropped"
+                );
+                self.execute("CREATE DATABASE IF NOT EXISTS mariadb_galera")?;
+                self.execute(
+                    "CREATE TABLE IF NOT EXISTS mariadb_galera.writer (id INT PRIMARY KEY, term BIGINT UNSIGNED NOT NULL, \
+                     member VARCHAR(255) NOT NULL, node_uuid CHAR(36) NOT NULL) ENGINE=InnoDB",
+                )?;
+                self.query_view(VIEW_QUERY).map(Some).map_err(to_readable_error)
+            }
+            Err(error) => Err(to_readable_error(error).context("could not read the writer record")),
+        }
+    }
+
+    /// Reads the record after this server has applied every commit so far.
+    pub(super) fn read_current_view(&mut self) -> Result<WriterView> {
+        self.query_view(&format!("SET STATEMENT wsrep_sync_wait = 1 FOR {VIEW_QUERY}")).map_err(to_readable_error)
+    }
+
+    fn query_view(&mut self, statement: &str) -> mysql::Result<WriterView> {
+        type ViewRow = (String, String, Option<u64>, Option<String>, Option<String>);
+        let mut view = WriterView { record: None, nodes: Vec::new() };
+        for (name, uuid, term, holder_name, holder_uuid) in self.try_query::<ViewRow>(statement)? {
+            view.nodes.push(ViewNode { name: instance_of(&name), uuid });
+            let holder = holder_name.zip(holder_uuid).map(|(name, uuid)| ViewNode { name, uuid });
+            view.record = term.zip(holder).map(|(term, holder)| WriterRecord { term, holder });
+        }
+        Ok(view)
+    }
+
+    /// Replaces the record in `view` with the next term, held by member `me`. Fails if the record has changed.
+    pub(super) fn claim(&mut self, view: &WriterView, me: &str) -> Result<()> {
+        let node = view.node(me).context("this member is not in its own view")?;
+        let (name, uuid, term) = (quote_literal(&node.name), quote_literal(&node.uuid), view.term());
+        self.execute("USE mariadb_galera")?;
+        // Without `wsrep_on`, the claim would not be replicated.
+        let statement = match view.record {
+            None => format!("INSERT INTO writer SELECT 1, 1, {name}, {uuid} FROM DUAL WHERE @@wsrep_on"),
+            Some(_) => format!(
+                "UPDATE writer SET term = term + 1, member = {name}, node_uuid = {uuid} \
+                 WHERE id = 1 AND term = {term} AND @@wsrep_on"
+            ),
+        };
+        self.query::<mysql::Row>(&statement).context("could not claim the role")?;
+        ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");
+        Ok(())
+    }
+
+    pub(super) fn open(&mut self) -> Result<()> {
+        if self.single_writer {
+            self.execute("SET GLOBAL read_only = OFF")?;
+        }
+        self.set_event_scheduler(true)
+    }
+
+    /// Turns the scheduler on or off, unless it was so at the last [`Self::is_open`]. `mariadb-upgrade` turns it off.
+    pub(super) fn set_event_scheduler(&mut self, on: bool) -> Result<()> {
+        if self.manages_events && self.is_scheduler_on != on {
+            self.execute(&format!("SET GLOBAL event_scheduler = {}", u8::from(on)))?;
+            self.is_scheduler_on = on;
+        }
+        Ok(())
+    }
+
+    /// Ends the application sessions and scheduled events, and makes the server refuse writes. Without `single_writer`,
+    /// only turns the scheduler off.
+    pub(super) fn close(&mut self) -> Result<()> {
+        // With `wsrep_on`, KILL fails without quorum, and setting `read_only` desyncs the member.
+        self.execute("SET SESSION wsrep_on = OFF")?;
+        let result = self.close_locally();
+        let restored = self.execute("SET SESSION wsrep_on = DEFAULT");
+        self.is_broken |= restored.is_err();
+        result
+    }
+
+    fn close_locally(&mut self) -> Result<()> {
+        self.end_sessions(IS_EARLIER_GATE)?;
+        self.is_open()?;
+        self.set_event_scheduler(false)?;
+        if !self.single_writer {
+            return Ok(());
+        }
+        let was_accepting = self.query::<bool>("SELECT @@global.wsrep_reject_queries = 'NONE'")? == [true];
+        // Otherwise a session could start a schema change between being listed and being killed.
+        self.execute("SET GLOBAL wsrep_reject_queries = ALL")?;
+        // The sessions' locks would block `read_only`. The second round ends the sessions that have connected since.
+        let result = self
+            .end_sessions(&affected_sessions())
+            .and_then(|()| self.execute("SET GLOBAL read_only = ON"))
+            .and_then(|()| self.end_sessions(&affected_sessions()));
+        if was_accepting {
+            self.accept_queries()?;
+        }
+        result
+    }
+
+    /// Undoes the rejection of queries, which a [`Self::close`] leaves behind if it is interrupted.
+    pub(super) fn accept_queries(&mut self) -> Result<()> {
+        self.execute("SET GLOBAL wsrep_reject_queries = NONE")
+    }
+
+    /// Kills the sessions that match `condition` now, and waits until none of them can commit. A statement in total
+    /// order finishes first.
+    ///
+    /// A killed session still commits if its write set is waiting to be sent, as it does under flow control. So each
+    /// session must have ended or be rolling back. A kill can also be lost. Measured on 10.11.19: of 373 sessions killed
+    /// while committing row after row, 64 continued to write. So it is repeated for each session that is not listed as
+    /// killed.
+    fn end_sessions(&mut self, condition: &str) -> Result<()> {
+        let (started_at, mut last_id) = (Instant::now(), u64::MAX);
+        let (mut rolling_back, mut rollbacks_checked_at) = (Vec::<u64>::new(), started_at);
+        loop {
+            let mut sessions: Vec<(u64, bool, bool)> = self.query(&format!(
+                "SELECT ID, COMMAND = 'Killed', COALESCE(LEFT(INFO, 8192) REGEXP {}, FALSE) \
+                 FROM information_schema.PROCESSLIST WHERE ID <= {last_id} AND ID <> CONNECTION_ID() AND ({condition})",
+                quote_literal(TOTAL_ORDER_STATEMENT)
+            ))?;
+            sessions.retain(|(id, is_killed, _)| !(*is_killed && rolling_back.contains(id)));
+            let Some(newest) = sessions.iter().map(|(id, ..)| *id).max() else { return Ok(()) };
+            ensure!(
+                started_at.elapsed() < CLOSE_TIMEOUT,
+                "session {newest} is still committing or changing the schema"
+            );
+            last_id = newest;
+            let killable = sessions.iter().filter(|(_, is_killed, is_total_order)| !is_killed && !is_total_order);
+            self.kill_sessions(killable.map(|(id, ..)| *id))?;
+            std::thread::sleep(KILL_POLL_INTERVAL);
+            if rollbacks_checked_at.elapsed() >= ROLLBACK_CHECK_INTERVAL {
+                rolling_back = self.query(
+                    "SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'ROLLING BACK'",
+                )?;
+                rollbacks_checked_at = Instant::now();
+            }
+        }
+    }
+
+    /// Sends a kill to each session. The server's refusal for one that has ended or is replicating is not an error.
+    pub(super) fn kill_sessions(&mut self, ids: impl IntoIterator<Item = u64>) -> Result<()> {
+        for id in ids {
+            match self.try_query::<mysql::Row>(&format!("KILL CONNECTION {id}")) {
+                Err(error) if self.is_broken => return Err(to_readable_error(error)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists the transactions that a handover ends, and the administrator's statements that would keep it waiting.
+    ///
+    /// A transaction that has locked nothing has no ID, and its start time is in seconds. It is listed only if it is
+    /// old enough to be told from the session's next one.
+    pub(super) fn list_transactions(&mut self) -> Result<Vec<OpenTransaction>> {
+        if !self.single_writer {
+            return Ok(Vec::new());
+        }
+        let rows: Vec<(u64, u64, LossyUtf8Column, u64, bool)> = self.query(&format!(
+            "SELECT ID, trx_id, CAST(trx_started AS CHAR), trx_rows_modified, NOT is_affected \
+             FROM information_schema.INNODB_TRX JOIN (SELECT ID, {} AS is_affected, \
+               {IS_ADMINISTRATOR} AND INFO IS NOT NULL AND TIME >= 1 AS is_long_statement \
+               FROM information_schema.PROCESSLIST) s ON ID = trx_mysql_thread_id \
+             WHERE IF(trx_id <> 0, is_affected OR is_long_statement, is_affected AND trx_started < NOW() - INTERVAL 1 SECOND)",
+            affected_sessions()
+        ))?;
+        let to_transaction = |(session, id, LossyUtf8Column(started), changed_rows, is_administrative)| {
+            OpenTransaction { key: (session, id, started), changed_rows, is_administrative }
+        };
+        Ok(rows.into_iter().map(to_transaction).collect())
+    }
+}
+
+/// Returns the condition on the process list that selects the sessions which a handover ends.
+fn affected_sessions() -> String {
+    format!("(({IS_CLIENT} AND NOT ({IS_ADMINISTRATOR})) OR ({IS_EVENT}))")
+}
+
+fn server_error_code(error: &mysql::Error) -> Option<u16> {
+    match error {
+        mysql::Error::MySqlError(error) => Some(error.code),
+        _ => None,
+    }
+}

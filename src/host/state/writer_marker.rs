@@ -1,0 +1,60 @@
+//! The writer marker: a file that names the local `mariadbd` while it may accept writes.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use protocol::types::server_process::ProcessId;
+
+use crate::files::{remove_durably, write_atomically};
+use crate::processes::ProcessHandle;
+
+/// The file holds the server's PID and start time. [`protocol::rules::writer`] explains its purpose.
+pub struct WriterMarker(PathBuf);
+
+impl WriterMarker {
+    pub fn in_dir(run_dir: &Path) -> WriterMarker {
+        WriterMarker(run_dir.join("writer"))
+    }
+
+    /// Returns whether the marker names a running process. A marker that cannot be read counts as set.
+    pub fn is_set(&self) -> bool {
+        let parse = |text: &str| {
+            let (pid, start_ticks) = text.trim().split_once(' ')?;
+            Some(ProcessId { pid: pid.parse().ok()?, start_ticks: start_ticks.parse().ok()? })
+        };
+        match std::fs::read_to_string(&self.0) {
+            Ok(text) => parse(&text).is_none_or(|process| ProcessHandle::from(process).is_alive()),
+            Err(error) => error.kind() != ErrorKind::NotFound,
+        }
+    }
+
+    pub fn set(&self, server: ProcessId) -> Result<()> {
+        write_atomically(&self.0, format!("{} {}\n", server.pid, server.start_ticks).as_bytes(), 0o640)
+    }
+
+    pub fn remove(&self) -> Result<()> {
+        remove_durably(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marker_ends_with_its_process() {
+        let dir = tempfile::tempdir().unwrap();
+        let marker = WriterMarker::in_dir(dir.path());
+        let running = ProcessHandle::from_pid(std::process::id().try_into().unwrap()).unwrap().process_id();
+        assert!(!marker.is_set());
+        marker.set(running).unwrap();
+        assert!(marker.is_set());
+        marker.set(ProcessId { start_ticks: running.start_ticks + 1, ..running }).unwrap();
+        assert!(!marker.is_set(), "the PID was reused");
+        std::fs::write(dir.path().join("writer"), "rubbish").unwrap();
+        assert!(marker.is_set());
+        marker.remove().unwrap();
+        assert!(!marker.is_set());
+    }
+}

@@ -1,0 +1,151 @@
+use galera::table_test::check_all_rows;
+
+use super::HandoverReason::{Requested, Stopping, Unhealthy, Unreached};
+use super::WriterAction::{Close, StayClosed, StayOpen};
+use super::*;
+use crate::fixtures::{view_node, writer_status};
+use crate::rules::data_rank::DataRank;
+use crate::types::writer::WriterRecord;
+
+const CLAIM: WriterAction = WriterAction::Claim { previous_term: 7 };
+
+/// Returns a view of these members in which `holder` made the claim of term 7.
+fn view(holder: u32, members: &[u32]) -> WriterView {
+    let record = Some(WriterRecord { term: 7, holder: view_node(holder) });
+    WriterView { record, nodes: members.iter().copied().map(view_node).collect() }
+}
+
+fn closed(index: u32) -> WriterStatus {
+    writer_status(index, None)
+}
+
+fn closed_with(index: u32, candidacy: Candidacy) -> WriterStatus {
+    WriterStatus { candidacy: Some(candidacy), ..closed(index) }
+}
+
+fn in_phase(index: u32, phase: WriterPhase) -> WriterStatus {
+    WriterStatus { phase, ..closed(index) }
+}
+
+/// Returns the facts of a healthy, closed `mysql/1`.
+fn standby<'a>(view: &'a WriterView, peers: &'a [WriterStatus]) -> WriterFacts<'a> {
+    WriterFacts {
+        me: "mysql/1",
+        has_marker: false,
+        is_server_open: false,
+        view: Some(view),
+        peers,
+        candidacy: Some(Candidacy::BEST),
+        handover_reason: None,
+        requested_successor: None,
+        in_maintenance: false,
+        vacant_for: Duration::ZERO,
+    }
+}
+
+// Covers: H12, H14
+#[test]
+fn role_is_claimed_only_from_a_holder_that_is_closed_or_gone() {
+    let mut restarted = view(0, &[0, 1]);
+    restarted.nodes[0].uuid = "another".into();
+    let without_record = WriterView { record: None, ..view(0, &[0, 1, 2]) };
+    let first_claim = WriterAction::Claim { previous_term: 0 };
+    let rows = [
+        (view(0, &[0, 1]), vec![in_phase(0, WriterPhase::Open)], StayClosed, "the holder is open"),
+        (view(0, &[0, 1]), vec![in_phase(0, WriterPhase::Opening)], StayClosed, "the holder is opening"),
+        (view(0, &[0, 1]), vec![in_phase(0, WriterPhase::Closing)], StayClosed, "the holder is closing"),
+        (view(0, &[0, 1]), vec![], StayClosed, "the holder's agent is silent"),
+        (view(0, &[0, 1]), vec![closed(0)], CLAIM, "the holder is closed"),
+        (view(0, &[1, 2]), vec![], CLAIM, "the holder has left"),
+        (view(0, &[1, 2]), vec![in_phase(0, WriterPhase::Open)], CLAIM, "the holder has not noticed that it left"),
+        (restarted, vec![], CLAIM, "the holder's server was restarted"),
+        (view(1, &[1]), vec![], CLAIM, "the only member has closed"),
+        (view(1, &[0, 1]), vec![in_phase(0, WriterPhase::Open)], StayClosed, "an old record was loaded"),
+        (without_record.clone(), vec![closed(0), closed(2)], first_claim, "the first election"),
+        (without_record, vec![closed(0)], StayClosed, "no record, and a silent member"),
+    ];
+    check_all_rows(rows, |(view, peers, expected, case)| {
+        let facts = WriterFacts { vacant_for: Duration::from_secs(60), ..standby(&view, &peers) };
+        assert_eq!(decide_writer_action(&facts), expected, "{case}");
+    });
+}
+
+#[test]
+fn server_that_may_be_open_without_the_role_is_closed() {
+    let (mine, other) = (view(1, &[0, 1]), view(0, &[0, 1]));
+    let rows = [
+        (Some(&mine), true, true, StayOpen, "the writer, also after a restart of its agent"),
+        (None, true, true, Close, "the writer has lost quorum"),
+        (Some(&mine), true, false, Close, "the agent died during a claim or a handover"),
+        (Some(&other), true, false, Close, "the claim was lost"),
+        (Some(&other), false, true, Close, "an administrator opened a standby"),
+        (Some(&mine), false, true, Close, "an administrator opened the last writer"),
+        (None, false, false, StayClosed, "a standby has lost quorum"),
+    ];
+    check_all_rows(rows, |(view, has_marker, is_server_open, expected, case)| {
+        let facts = WriterFacts { view, has_marker, is_server_open, ..standby(&mine, &[]) };
+        assert_eq!(decide_writer_action(&facts), expected, "{case}");
+    });
+}
+
+// Covers: H7, H13
+#[test]
+fn best_candidate_claims_first() {
+    let naming = |name: &str| WriterStatus { successor: Some(name.into()), candidacy: None, ..closed(0) };
+    let donor = Candidacy { is_donor: true, ..Candidacy::BEST };
+    let differing = Candidacy { data_rank: DataRank::Differs, ..Candidacy::BEST };
+    let rows = [
+        (view(0, &[1, 2]), vec![closed(2)], Some(Candidacy::BEST), Some(0), "the first by name"),
+        (view(2, &[0, 1]), vec![closed(0)], Some(Candidacy::BEST), Some(1), "the second by name"),
+        (view(2, &[1, 3]), vec![closed(0)], Some(Candidacy::BEST), Some(0), "the first is outside the view"),
+        (view(2, &[0, 1]), vec![closed_with(0, donor)], Some(Candidacy::BEST), Some(0), "the first is a donor"),
+        (view(0, &[1, 2]), vec![closed(2)], Some(differing), Some(1), "its data differs"),
+        (view(1, &[0, 1]), vec![closed(0)], Some(Candidacy::BEST), Some(0), "the last holder"),
+        (view(0, &[0, 1, 2]), vec![naming("mysql/2"), closed(2)], Some(Candidacy::BEST), Some(1), "another is named"),
+        (view(0, &[0, 1, 2]), vec![naming("mysql/1"), closed(2)], Some(donor), Some(0), "it is named"),
+        (view(0, &[1, 2]), vec![], None, None, "it is unhealthy"),
+    ];
+    check_all_rows(rows, |(view, peers, candidacy, expected, case)| {
+        let claims_after = |ranks: &u32| {
+            let facts = WriterFacts { candidacy, vacant_for: CLAIM_DELAY_PER_RANK * *ranks, ..standby(&view, &peers) };
+            decide_writer_action(&facts) == CLAIM
+        };
+        assert_eq!((0..5).find(claims_after), expected, "{case}");
+    });
+}
+
+// Covers: H1, H8
+#[test]
+fn writer_hands_over_only_to_a_member_that_ends_the_reason() {
+    let hand_over = |reason, name: Option<&str>| WriterAction::HandOver { reason, successor: name.map(Into::into) };
+    let contact = |index, proxy_contact| WriterStatus { proxy_contact, ..closed(index) };
+    let draining = |index| closed_with(index, Candidacy { is_draining: true, ..Candidacy::BEST });
+    let unhealthy = |index| WriterStatus { candidacy: None, ..closed(index) };
+    let both = || vec![closed(0), closed(2)];
+    let rows = [
+        (None, None, false, both(), StayOpen),
+        (Some(Requested), None, false, both(), hand_over(Requested, Some("mysql/0"))),
+        (Some(Requested), Some("mysql/2"), true, both(), hand_over(Requested, Some("mysql/2"))),
+        (Some(Requested), Some("mysql/2"), false, vec![closed(0), unhealthy(2)], StayOpen),
+        (Some(Requested), None, false, vec![draining(0), unhealthy(2)], StayOpen),
+        (Some(Unhealthy), None, false, vec![unhealthy(0), closed(2)], hand_over(Unhealthy, Some("mysql/2"))),
+        (Some(Unhealthy), None, false, vec![unhealthy(0)], StayOpen),
+        (Some(Unhealthy), None, true, both(), StayOpen),
+        (
+            Some(Unreached),
+            None,
+            false,
+            vec![contact(0, ProxyContact::New), closed(2)],
+            hand_over(Unreached, Some("mysql/2")),
+        ),
+        (Some(Unreached), None, false, vec![contact(0, ProxyContact::LastinglyLost)], StayOpen),
+        (Some(Unreached), None, true, both(), StayOpen),
+        (Some(Stopping), None, true, vec![], hand_over(Stopping, None)),
+    ];
+    let view = view(1, &[0, 1, 2]);
+    check_all_rows(rows, |(handover_reason, requested_successor, in_maintenance, peers, expected)| {
+        let writer = WriterFacts { has_marker: true, is_server_open: true, ..standby(&view, &peers) };
+        let facts = WriterFacts { handover_reason, requested_successor, in_maintenance, ..writer };
+        assert_eq!(decide_writer_action(&facts), expected, "{facts:?}");
+    });
+}

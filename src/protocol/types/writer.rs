@@ -1,0 +1,126 @@
+//! The writer role: the replicated record of its holder, and what each agent reports about it. The rules are in
+//! [`crate::rules::writer`].
+
+use serde::{Deserialize, Serialize};
+
+use crate::rules::data_rank::DataRank;
+
+/// The one row of `mariadb_galera.writer`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct WriterRecord {
+    /// Increases by one each time a server opens. The first term is 1.
+    pub term: u64,
+    pub holder: ViewNode,
+}
+
+/// A server in a Galera view. A restarted server has the same name, but another UUID.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct ViewNode {
+    pub name: String,
+    pub uuid: String,
+}
+
+/// The writer record and the members of the primary component, read in one InnoDB snapshot. Galera stores each view in
+/// commit order, so a view that lacks the holder is later than the holder's claim.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct WriterView {
+    /// `None` before the first election.
+    pub record: Option<WriterRecord>,
+    /// The servers in the view, without arbitrators.
+    pub nodes: Vec<ViewNode>,
+}
+
+impl WriterView {
+    /// Returns the record's term, or 0 if there is no record.
+    pub fn term(&self) -> u64 {
+        self.record.as_ref().map_or(0, |record| record.term)
+    }
+
+    /// Returns the member that made the last claim, unless its server has left the view.
+    pub fn holder(&self) -> Option<&str> {
+        let record = self.record.as_ref().filter(|record| self.nodes.contains(&record.holder))?;
+        Some(&record.holder.name)
+    }
+
+    /// Returns the server of the member called `name`, if the view has exactly one.
+    pub fn node(&self, name: &str) -> Option<&ViewNode> {
+        let mut named = self.nodes.iter().filter(|node| node.name == name);
+        named.next().filter(|_| named.next().is_none())
+    }
+}
+
+/// Whether a member's server accepts application writes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WriterPhase {
+    /// The server is read-only, and stays so until its agent wins another term.
+    #[default]
+    Closed,
+    Opening,
+    Open,
+    /// The server may still accept writes, but the proxies hold new clients.
+    Closing,
+}
+
+/// Whether any proxy reaches a member. A state counts as lasting after
+/// [`PROXY_CONTACT_DELAY`](crate::rules::writer::PROXY_CONTACT_DELAY).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ProxyContact {
+    Lasting,
+    New,
+    #[default]
+    Lost,
+    LastinglyLost,
+}
+
+/// How well a healthy member suits the writer role. A lower value is better, and earlier fields matter more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Candidacy {
+    /// Whether a switchover, restart or BOSH drain is moving clients away from the member.
+    pub is_draining: bool,
+    /// Whether the member passes its health check only because no other member serves.
+    pub is_last_resort: bool,
+    pub is_unreached_by_proxies: bool,
+    pub data_rank: DataRank,
+    pub is_donor: bool,
+}
+
+impl Candidacy {
+    pub const BEST: Candidacy = Candidacy {
+        is_draining: false,
+        is_last_resort: false,
+        is_unreached_by_proxies: false,
+        data_rank: DataRank::Agrees,
+        is_donor: false,
+    };
+}
+
+/// What an agent reports about the writer role, to the other agents and to the proxies.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct WriterStatus {
+    pub member: String,
+    pub phase: WriterPhase,
+    /// The last term that the member has applied; `None` while it is outside the primary component.
+    pub term: Option<u64>,
+    /// The member that holds that term, unless its server has left the primary component.
+    pub holder: Option<String>,
+    /// `None` if the member cannot become the writer.
+    pub candidacy: Option<Candidacy>,
+    pub proxy_contact: ProxyContact,
+    /// The member to which this one is handing over the role.
+    pub successor: Option<String>,
+    /// Approximate number of changed rows in the large transactions for which the handover waits.
+    pub awaited_rows: u64,
+}
+
+impl WriterStatus {
+    /// Returns whether the member is the writer: its server accepts application writes.
+    pub fn is_open(&self) -> bool {
+        self.phase == WriterPhase::Open
+    }
+
+    pub fn is_draining(&self) -> bool {
+        self.candidacy.is_some_and(|candidacy| candidacy.is_draining)
+    }
+}

@@ -1,0 +1,75 @@
+//! Follows the writer status of one member, with requests that its agent answers as soon as the status changes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::Result;
+use host::agent_api::client::block_on;
+use host::agent_api::routes::{INSTANCE_ID_HEADER, WRITER, WRITER_WAIT, WriterQuery, WriterStatusResponse};
+use host::agent_api::tls::install_crypto_provider;
+
+use super::config::{BackendMember, ProxyConfig};
+use super::routing::AgentReport;
+
+const REQUEST_TIMEOUT: Duration = WRITER_WAIT.saturating_mul(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Starts a thread that passes each report to `on_report`, until that returns `false`. `reaches_sql` is passed on to the
+/// agent. The requests go through HAProxy's relay for the member, which resolves its address, and adds TLS and the
+/// proxy key.
+pub fn watch_agent(
+    config: &ProxyConfig,
+    member: &BackendMember,
+    reaches_sql: Arc<AtomicBool>,
+    on_report: impl Fn(AgentReport) -> bool + Send + 'static,
+) -> Result<()> {
+    install_crypto_provider();
+    let client = reqwest::Client::builder()
+        .unix_socket(config.run_dir.join(format!("agent-{}.sock", member.server_id)))
+        .timeout(REQUEST_TIMEOUT)
+        .no_proxy()
+        .tls_certs_only([])
+        .build()?;
+    let instance_id = member.id.clone();
+    std::thread::Builder::new().name("agent-watch".into()).spawn(move || {
+        let (mut revision, mut was_closed) = (None, false);
+        loop {
+            let query = WriterQuery { revision, reaches_sql: reaches_sql.load(Ordering::Relaxed) };
+            let (report, next) =
+                block_on(request_report(&client, query, &instance_id, AgentReport::Silent { was_closed }))
+                    .unwrap_or_default();
+            revision = next;
+            if let Some(AgentReport::Status(status)) = &report {
+                was_closed = !status.is_open();
+            }
+            if report.is_some_and(|report| !on_report(report)) {
+                return;
+            }
+            if revision.is_none() {
+                std::thread::sleep(RETRY_INTERVAL);
+            }
+        }
+    })?;
+    Ok(())
+}
+
+/// Returns the agent's report, or `silence`, and the report's revision. There is no report while HAProxy starts or reloads.
+async fn request_report(
+    client: &reqwest::Client,
+    query: WriterQuery,
+    instance_id: &str,
+    silence: AgentReport,
+) -> (Option<AgentReport>, Option<u64>) {
+    let response = match client.get(format!("http://galera-agent{WRITER}?{query}")).send().await {
+        Ok(response) => response,
+        Err(error) => return (error.is_timeout().then_some(silence), None),
+    };
+    if response.headers().get(INSTANCE_ID_HEADER).is_some_and(|id| id.as_bytes() != instance_id.as_bytes()) {
+        return (Some(AgentReport::Foreign), None);
+    }
+    match response.json().await {
+        Ok(WriterStatusResponse { revision, status }) => (Some(AgentReport::Status(status)), Some(revision)),
+        Err(_) => (Some(silence), None),
+    }
+}

@@ -1,0 +1,33 @@
+//! The command that `mariadbd` runs when it is outside the primary component (`wsrep_notify_cmd`).
+//!
+//! A writer that loses quorum rejoins by itself, by which time another member may be the writer. The server processes no
+//! further view until this command has exited, so the command keeps it from rejoining while it is open.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use host::config::MemberConfig;
+use host::log;
+use host::processes::find_mariadbd;
+use host::state::writer_marker::WriterMarker;
+use nix::sys::signal::Signal;
+
+/// Time that the agent gets to close the server. It usually takes a fraction of a second.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Waits until the agent has closed the server, and kills the server if it does not. A server starts closed.
+pub fn ensure_server_closed(config: &MemberConfig) -> Result<()> {
+    let (marker, started_at) = (WriterMarker::in_dir(&config.paths.run_dir), Instant::now());
+    while marker.is_set() {
+        if started_at.elapsed() >= CLOSE_TIMEOUT {
+            let killed =
+                find_mariadbd(&config.mariadb.defaults_file).map(|(server, _)| server.send_signal(Signal::SIGKILL));
+            // Only now, because the log disk may be what keeps the agent from working.
+            log::error("writer.killed", &[("after_seconds", &CLOSE_TIMEOUT.as_secs())]);
+            return killed.unwrap_or(Ok(()));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}

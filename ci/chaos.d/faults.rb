@@ -98,6 +98,9 @@ module Chaos
       on_targets(item) { |i| sh(i, "pkill -KILL '^(#{names})$'") }
     end
 
+    # Blocks the targets' appliers, so that flow control holds back the writer's commits.
+    def table_lock(item) = on_targets(item) { |i| @lab.sql(member_name(i), "LOCK TABLES chaos.numbers WRITE; DO SLEEP(#{item.for})") if up?(i) }
+
     # Limits mariadbd's address space to its current size plus `how` KiB, so that allocations fail.
     def during_memory(item)
       limit = ->(script) { on_targets(item) { |i| sh(i, "for p in $(pgrep -x mariadbd); do #{script}; done") } }
@@ -200,6 +203,18 @@ module Chaos
       item.on.product(all - item.on).each { |a, b| drop_between(a, b, item.how) }
       yield
       all.each { |i| heal(i) }
+    end
+
+    # Cuts proxies off from each other, or from the target and the member after it.
+    def during_proxy_link(item)
+      first, second = @lab.instances_with_job('proxy')
+      return yield unless second
+      target, other = member_name(item.on.first), member_name((item.on.first + 1) % all.size)
+      links = { 'peer' => [[first, second]], 'one' => [[second, target]], 'one-and-peer' => [[second, target], [second, first]],
+                'cross' => [[first, other], [second, target]], 'both' => [[first, target], [second, target]] }
+      links.fetch(item.how).each { |link| @lab.cut_link(*link) }
+      yield
+      @lab.heal
     end
 
     def during_lossy(item)

@@ -11,7 +11,7 @@ module Chaos
 
   # The cluster configuration for a seed. Consecutive seeds share a configuration, and so a lab, because deploying takes
   # longer than most schedules.
-  Options = Struct.new(:members, :tls, :arbitrator, :proxy, :recovery, :links, :extra_ops, :extra_properties, keyword_init: true) do
+  Options = Struct.new(:members, :tls, :arbitrator, :proxy, :recovery, :links, :is_default, :extra_ops, :extra_properties, keyword_init: true) do
     # Command-line settings override the drawn ones.
     def self.draw(seed, members: nil, links: nil, ops: [], properties: {})
       random = Random.new(seed / SEEDS_PER_CLUSTER)
@@ -24,7 +24,12 @@ module Chaos
           links: links || (seed >= FIRST_OPERATION_SEED && random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops, extra_properties: properties)
     end
 
+    def self.default_manifest(ops:, properties:)
+      new(members: 3, tls: true, proxy: true, recovery: 'provable', links: 'DNS', is_default: true, extra_ops: ops, extra_properties: properties)
+    end
+
     def ops
+      return Lab::OpsFiles.default + extra_ops if is_default
       Lab::OpsFiles.minimal(*('arbitrator' if arbitrator), tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] + extra_ops
     end
 
@@ -36,7 +41,8 @@ module Chaos
         'mariadb.bootstrap_stall_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
         'mariadb.drain.unhealthy_peer_timeout' => '5s', 'mariadb.seeded_databases' => ['chaos'],
         'mariadb.additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timeout' => 10 } },
-        'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }.merge(extra_properties)
+        'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }
+        .merge(proxy && extra_ops.none?(/no-proxy/) ? { 'proxy.drain.delay' => '0s' } : {}, extra_properties)
     end
 
     def to_s

@@ -6,6 +6,8 @@ require_relative 'schedule'
 require_relative 'workload'
 require_relative 'faults'
 require_relative 'switchovers'
+require_relative 'transactions'
+require_relative 'writer_faults'
 require_relative 'operation'
 require_relative 'operator'
 require_relative 'invariants'
@@ -33,10 +35,11 @@ module Chaos
 
     def failed? = @failures.any?
 
-    def call(backups: false, switchovers: false)
+    def call(backups: false, transactions: false)
       await_health('the initial cluster to be healthy', 90)
       Workload.prepare(@lab)
       @workload.start
+      @transactions = Transactions.new(@lab).tap(&:start) if transactions
       sleep 1
       perform_operation if @operation
       return self if failed?
@@ -47,8 +50,10 @@ module Chaos
       redeploy if @failures.empty? && @faults.half_deployed?
       check_diagnosis if @failures.empty?
       check_writes(@repaired_at + @seconds) if @failures.empty?
-      check_single_writer if switchovers && @failures.empty?
+      check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
       @workload.stop
+      @transactions&.stop
+      @failures.concat(@transactions.failures) if transactions && @seconds
       @failures.concat(@invariants.check(data_abandoned: @operator.abandoned.any?).failures) if @seconds
       @failures.concat(@operator.refusals)
       @failures.concat(@backup_check.failures) if backups && @failures.empty?
@@ -58,6 +63,7 @@ module Chaos
       self
     ensure
       @workload.stop
+      @transactions&.stop
       # Do not record an interrupted run as a pass.
       record_result if failed? || !$!
       save_logs if failed?
@@ -101,6 +107,7 @@ module Chaos
       threads = @schedule.items.map do |item|
         Thread.new do
           sleep [item.at - (now - from), 0].max
+          item = WriterFaults.aim(item, @lab, @transactions&.last_writer)
           log("start #{item}")
           @faults.inject(item)
           log("end   #{item.fault} on #{item.on.join(',')}")
@@ -176,9 +183,9 @@ module Chaos
         diagnosis['members'].map { |m| "#{m['name']} #{m['code']} (#{m['message']})" }.join(', ')
     end
 
-    # Checks that every member acknowledges writes again.
+    # Checks that writes are acknowledged again.
     def check_writes(since)
-      Lab.wait('writes on every member to be acknowledged', 20, pause: 0.3) { @workload.served?(since) }
+      Lab.wait('writes through every proxy, or without proxies on every member, to be acknowledged', 20, pause: 0.3) { @workload.served?(since) }
     rescue Lab::Error => e
       @failures << "#{e.message} (#{@workload.ledger.connection_errors})"
     end
@@ -213,6 +220,7 @@ module Chaos
                   'faults' => @faults ? @schedule.items.map(&:fault) : [],
                   'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads, 'lost' => @invariants&.lost || 0,
                   'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method, 'operator' => @operator.actions,
+                  'transactions' => @transactions&.count, 'writer_changes' => @transactions&.writer_changes,
                   'reconnect_reads' => ledger.reconnect_reads, 'abandoned' => @operator.abandoned, 'failures' => @failures)
     end
 
@@ -223,7 +231,7 @@ module Chaos
     def to_s
       return "seed #{@seed}: FAILED\n  #{@failures.join("\n  ")}\n  #{[@options.to_s, *@operation&.to_s].join("\n  ")}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  logs: #{log_dir}" if failed?
       "seed #{@seed}: ok, #{"#{@operation}, " if @operation}#{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery_method} in #{@seconds} s" \
-        "#{", lost in data that the operator abandoned: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
+        "#{", lost in data that the operator abandoned: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer" if @transactions}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
     end
 
     private

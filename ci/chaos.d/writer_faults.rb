@@ -1,0 +1,37 @@
+# frozen_string_literal: true
+
+module Chaos
+  # The schedules of `--transactions`: faults that move the writer role, or hit a member while it moves. None discards data.
+  module WriterFaults
+    # fault => [weight, variants, duration in seconds]
+    MOVES = { 'move' => [10, %w[next next killed], 0], 'kill' => [4, %w[mariadbd], 0], 'kill-both' => [2, %w[mariadbd+galera-agent], 0],
+              'terminate' => [1, %w[mariadbd galera-start], 0], 'stop' => [2, %w[drain], 1..2], 'power' => [1, nil, 1..3],
+              'freeze' => [2, ['mariadbd', "'mariadbd|galera-agent'"], 6..9], 'split' => [3, %w[all group], 6..10] }.freeze
+    DISTURBANCES = { 'kill' => [3, %w[galera-agent], 0], 'freeze' => [2, %w[galera-agent], 2..12], 'table-lock' => [4, nil, 3..8],
+                     'proxy-link' => [6, %w[peer one one-and-peer cross both], 3..24] }.freeze
+
+    def self.draw(seed)
+      random = Random.new(seed)
+      moves = Array.new(5) { |n| item(random, MOVES, 1 + 8 * n + random.rand(3), 'writer') }
+      disturbances = moves.sample(3, random: random).map do |move|
+        disturbance = item(random, DISTURBANCES, (move.at + [-0.9, 0.1, 0.3].sample(random: random)).round(1), %w[writer standby].sample(random: random))
+        # The next writer is usually the first standby, which must be able to catch up.
+        disturbance.tap { |it| it.on = ['last standby'] if it.fault == 'table-lock' }
+      end
+      Schedule.new(moves + disturbances)
+    end
+
+    def self.item(random, kinds, at, target)
+      fault = kinds.flat_map { |name, (weight)| [name] * weight }.sample(random: random)
+      _, variants, seconds = kinds.fetch(fault)
+      Schedule::Item.new(at: at, fault: fault, on: [target], how: variants&.sample(random: random), for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
+    end
+
+    # Replaces the target `writer`, `standby` or `last standby` with the index that such a member has now.
+    def self.aim(item, lab, writer)
+      index = lab.members.index(writer) || 0
+      targets = { 'writer' => index, 'standby' => (index + 1) % lab.members.size, 'last standby' => (lab.members.each_index.to_a - [index]).last }
+      item.dup.tap { |aimed| aimed.on = item.on.map { |target| targets.fetch(target, target) } }
+    end
+  end
+end

@@ -15,12 +15,12 @@ module Bench
     attr_reader :lab
 
     # Deploys a cluster for the duration of the block.
-    def self.deploy(lab, column, members: 3)
+    def self.deploy(lab, column, members: 3, properties: {})
       lab.down
       user = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => CREDENTIALS[:password] }
       lab.up(nodes: members, ops: Lab::OpsFiles.default,
              properties: { 'mariadb.network_profile' => PROFILES.fetch(column), 'mariadb.seeded_databases' => ['ledger'],
-                           "mariadb.seeded_users.#{CREDENTIALS[:user]}" => user })
+                           "mariadb.seeded_users.#{CREDENTIALS[:user]}" => user, **properties })
       cluster = new(lab, column)
       cluster.wait_until_settled
       cluster.sql(Lab::LedgerWriter::CREATE_TABLE)

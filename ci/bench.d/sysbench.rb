@@ -3,7 +3,7 @@
 require_relative 'cluster'
 
 module Bench
-  # Runs sysbench's oltp_read_write over TLS from the lab's client namespace.
+  # Runs sysbench over TLS from the lab's client namespace.
   class Sysbench
     ROWS = 10_000
     THREADS = 4
@@ -18,8 +18,8 @@ module Bench
     end
 
     # Returns unthrottled transactions per second against a proxy or member.
-    def measure_throughput(instance, seconds)
-      Float(Lab.run!(*command(instance), "--time=#{seconds}", 'run')[/transactions:.*\((\S+) per sec/, 1])
+    def measure_throughput(instance, seconds, **options)
+      Float(Lab.run!(*command(instance, **options), "--time=#{seconds}", 'run')[/transactions:.*\((\S+) per sec/, 1])
     end
 
     # Sends `rate` transactions per second through the proxy while the block runs, and prints the achieved rate.
@@ -57,8 +57,8 @@ module Bench
       sleep RESTART_DELAY
     end
 
-    def command(instance)
-      %W[ip netns exec #{@lab.client_namespace} env --chdir=#{@tls_dir} stdbuf -oL sysbench oltp_read_write
+    def command(instance, workload: 'oltp_read_write')
+      %W[ip netns exec #{@lab.client_namespace} env --chdir=#{@tls_dir} stdbuf -oL sysbench #{workload}
          --mysql-ssl=on --mysql-host=#{@lab.address(instance)} --mysql-db=ledger
          --mysql-user=#{Cluster::CREDENTIALS[:user]} --mysql-password=#{Cluster::CREDENTIALS[:password]}
          --table-size=#{ROWS} --threads=#{THREADS} --rand-type=uniform]

@@ -147,6 +147,10 @@ impl WriterElection {
                 self.on_closed("mariadbd has exited");
                 return Ok(());
             }
+            // The lost connection may still execute the statement that opens the server. Closing ends that session.
+            if self.status.phase == WriterPhase::Opening {
+                self.status.phase = WriterPhase::Closing;
+            }
         }
         result
     }
@@ -203,7 +207,7 @@ impl WriterElection {
             }
             WriterAction::HandOver { reason, successor } => {
                 let period = request.filter(|_| *reason == HandoverReason::Requested).map(|request| request.grace);
-                let grace = grace.unwrap_or_else(|| SessionGrace::new(period.unwrap_or_default()));
+                let grace = grace.unwrap_or_else(|| SessionGrace::new(period));
                 self.status.successor.clone_from(successor);
                 if !self.advance_grace(gate, grace)? {
                     return Ok(());

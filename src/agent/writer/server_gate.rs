@@ -18,6 +18,8 @@ use super::session_grace::OpenTransaction;
 /// Galera's error for a statement on a server that is outside the primary component, or rejects queries.
 const ER_UNKNOWN_COM_ERROR: u16 = 1047;
 const ER_NO_SUCH_TABLE: u16 = 1146;
+/// A claim waits for flow control and schema changes, like any commit.
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Time after which sessions that have not ended fail the attempt to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,8 +68,7 @@ impl ServerGate {
     /// Returns `None` if the server does not accept connections yet.
     pub(super) fn connect(config: &MemberConfig) -> Result<Option<ServerGate>> {
         let server = &config.mariadb;
-        // A claim waits for flow control and schema changes, like any commit.
-        let connection = match sql::connect_for_long_statements(&server.socket, &server.admin_user) {
+        let connection = match sql::connect_long_lived(&server.socket, &server.admin_user, STATEMENT_TIMEOUT) {
             Err(error) if matches!(sql::classify_error(&error), SqlProbe::Closed { .. }) => return Ok(None),
             result => result.map_err(to_readable_error).context("could not connect to mariadbd")?,
         };

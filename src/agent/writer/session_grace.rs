@@ -25,7 +25,7 @@ pub(super) struct OpenTransaction {
     pub(super) key: TransactionKey,
     /// Counts down during a rollback.
     pub(super) changed_rows: u64,
-    /// Whether this is a long statement of the local administrator, whose sessions a handover does not end.
+    /// Whether this is a long statement of the local administrator, for which a switchover waits.
     pub(super) is_administrative: bool,
 }
 
@@ -45,7 +45,8 @@ pub(super) enum GraceState {
 
 #[derive(Debug)]
 pub(super) struct SessionGrace {
-    first_part: Duration,
+    /// `None` unless a switchover requested the handover. Clients may then be without service, so no session is spared.
+    first_part: Option<Duration>,
     holds_new_clients: bool,
     awaited_rows: u64,
     current_part: Option<GracePart>,
@@ -59,7 +60,7 @@ struct GracePart {
 }
 
 impl SessionGrace {
-    pub(super) fn new(first_part: Duration) -> SessionGrace {
+    pub(super) fn new(first_part: Option<Duration>) -> SessionGrace {
         SessionGrace { first_part, holds_new_clients: false, awaited_rows: 0, current_part: None }
     }
 
@@ -87,12 +88,13 @@ impl SessionGrace {
         let part = self.current_part.get_or_insert_with(new_part);
         part.awaited.retain(|key| keys.contains(key));
         part.sampled_at = now;
-        let limit = if self.holds_new_clients { LAST_PART } else { self.first_part };
+        let limit = if self.holds_new_clients { LAST_PART } else { self.first_part.unwrap_or_default() };
         let has_time = now.duration_since(part.started_at) < limit;
         let large: Vec<_> = open.iter().filter(|t| t.would_delay_closing() && !self.holds_new_clients).collect();
         self.awaited_rows = large.iter().map(|transaction| transaction.changed_rows).sum();
         if !large.is_empty() && !has_time {
-            return Ok(GraceState::Overdue(large.iter().filter(|t| !t.is_administrative).map(|t| t.key.0).collect()));
+            let is_spared = |transaction: &OpenTransaction| transaction.is_administrative && self.first_part.is_some();
+            return Ok(GraceState::Overdue(large.iter().filter(|t| !is_spared(t)).map(|t| t.key.0).collect()));
         }
         if has_time && !(part.awaited.is_empty() && large.is_empty()) {
             return Ok(GraceState::Running);
@@ -116,6 +118,12 @@ mod tests {
     }
 
     #[test]
+    fn failover_does_not_wait_for_the_administrator() {
+        let list_open = || Ok(vec![OpenTransaction { is_administrative: true, ..small(1) }]);
+        assert_eq!(SessionGrace::new(None).advance(Instant::now(), list_open).unwrap(), GraceState::Overdue(vec![7]));
+    }
+
+    #[test]
     fn clients_are_held_once_the_earlier_and_the_large_transactions_have_ended() {
         type OpenAt = fn(u64) -> Option<OpenTransaction>;
         let rolled_back: OpenAt = |at| (at < 20).then(|| OpenTransaction { changed_rows: 50_000, ..small(1) });
@@ -130,7 +138,7 @@ mod tests {
             (administrative, 0..0, 20, 21, "a statement in galera-ctl sql"),
         ];
         check_all_rows(rows, |(open_at, killed_in, held_from, ended_at, case)| {
-            let (start, mut grace) = (Instant::now(), SessionGrace::new(Duration::from_secs(2)));
+            let (start, mut grace) = (Instant::now(), SessionGrace::new(Some(Duration::from_secs(2))));
             for at in 0..=ended_at {
                 let list_open = || Ok(open_at(at).into_iter().collect());
                 let state = grace.advance(start + Duration::from_millis(200 * at), list_open).unwrap();

@@ -62,16 +62,20 @@ pub fn connect_with_timeout(socket: &Path, user: &str, read_timeout: Duration) -
 /// Connects with a 24-hour read timeout, for statements that can block, such as `CREATE USER` behind a long `ALTER
 /// TABLE`. With a short timeout, each retry would leave another session waiting on the server.
 pub fn connect_for_long_statements(socket: &Path, user: &str) -> mysql::Result<Conn> {
-    const READ_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+    connect_long_lived(socket, user, Duration::from_secs(24 * 3600))
+}
+
+/// Opens a connection that the caller keeps, and whose statements may each take up to `read_timeout`.
+pub fn connect_long_lived(socket: &Path, user: &str, read_timeout: Duration) -> mysql::Result<Conn> {
     // Detect a hung server within seconds, before using the long timeout.
     let (mut first, route) = connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT)?;
     // Do not occupy the one connection that MariaDB reserves for administrators on the socket.
     let at_limit = route == Route::AdminPort || query_wsrep_status(&mut first).is_ok_and(|(_, at_limit)| at_limit);
     drop(first);
-    if at_limit && let Some(connection) = connect_to_admin_port(socket, READ_TIMEOUT) {
+    if at_limit && let Some(connection) = connect_to_admin_port(socket, read_timeout) {
         return Ok(connection);
     }
-    connect_with_read_timeout(socket, user, READ_TIMEOUT).map(|(connection, _)| connection)
+    connect_with_read_timeout(socket, user, read_timeout).map(|(connection, _)| connection)
 }
 
 /// Returns the option file for the administrative port, if logging in there works. MariaDB's tools use that port

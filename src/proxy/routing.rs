@@ -9,6 +9,10 @@ use protocol::types::writer::{WriterPhase, WriterStatus};
 /// them. Must match `hold_ms` in `haproxy.cfg`.
 pub const HOLD_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Time for which a term counts after its member has stopped reporting one. A former writer notices sooner that it is
+/// cut off (`evs.inactive_timeout`). Terms are not kept for longer, because a restore lowers them.
+pub const TERM_MEMORY: Duration = Duration::from_secs(20);
+
 /// The result of the last request to a member's agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AgentReport {
@@ -28,6 +32,8 @@ pub enum AgentReport {
 pub struct MemberLink<'a> {
     pub name: &'a str,
     pub report: &'a AgentReport,
+    /// The last term that the member has reported within [`TERM_MEMORY`].
+    pub recent_term: Option<u64>,
     pub is_sql_port_open: bool,
 }
 
@@ -51,7 +57,10 @@ pub enum WriterRoute<'a> {
 
 /// Returns the route to the member that the members name as the writer. `current` is the member that HAProxy uses now.
 pub fn choose_route<'a>(members: &[MemberLink<'a>], current: Option<&str>) -> WriterRoute<'a> {
-    let statuses = || members.iter().filter_map(MemberLink::status);
+    // If the writer crashes, the only report left may be that of its predecessor, which still takes itself for the writer.
+    let highest_term = members.iter().filter_map(|link| link.recent_term).max();
+    let is_current = |status: &&WriterStatus| status.term.is_none() || status.term >= highest_term;
+    let statuses = || members.iter().filter_map(MemberLink::status).filter(is_current);
     let writer = match statuses().filter(|status| status.term.is_some()).max_by_key(|status| status.term) {
         Some(newest) => newest.holder.as_deref(),
         // No agent can read the record, which does not show that the writer has changed.
@@ -93,6 +102,7 @@ mod tests {
         let link = |i: usize| MemberLink {
             name: NAMES[i],
             report: &reports[i],
+            recent_term: None,
             is_sql_port_open: i > 0 || is_first_port_open,
         };
         vec![link(0), link(1)]
@@ -129,6 +139,15 @@ mod tests {
         check_all_rows(rows, |(reports, is_port_open, current, expected, case)| {
             assert_eq!(choose_route(&links(&reports, is_port_open), current), expected, "{case}");
         });
+    }
+
+    #[test]
+    fn clients_do_not_return_to_a_former_writer_when_its_successor_crashes() {
+        let reports = [naming(0, 0, 1), without_quorum(1)];
+        let mut members = links(&reports, true);
+        assert_eq!(choose_route(&members, Some("mysql/1")), Serve("mysql/0"), "after a restore");
+        members[1].recent_term = Some(2);
+        assert_eq!(choose_route(&members, Some("mysql/1")), Nowhere);
     }
 
     #[test]

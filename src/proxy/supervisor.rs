@@ -12,10 +12,11 @@ use host::processes::ProcessHandle;
 use host::program::signals;
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
+use protocol::types::writer::WriterStatus;
 
 use super::agent_watch::watch_agent;
 use super::config::ProxyConfig;
-use super::routing::{AgentReport, MemberLink, WriterRoute, choose_route, should_hold_clients};
+use super::routing::{AgentReport, MemberLink, TERM_MEMORY, WriterRoute, choose_route, should_hold_clients};
 use super::{haproxy, lifecycle};
 
 /// Maximum interval between polls of HAProxy. A reloaded HAProxy holds its clients until the next poll.
@@ -54,6 +55,9 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
                 ProxyEvent::Terminate => return stop_haproxy(master),
                 ProxyEvent::Report(position, report) => {
                     if let Some(member) = monitor.members.get_mut(position) {
+                        if let AgentReport::Status(WriterStatus { term: Some(term), .. }) = report {
+                            member.last_term = Some((term, Instant::now()));
+                        }
                         member.report = report;
                     }
                 }
@@ -96,6 +100,7 @@ pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
 
 struct WatchedMember {
     report: AgentReport,
+    last_term: Option<(u64, Instant)>,
     reaches_sql: Arc<AtomicBool>,
 }
 
@@ -119,7 +124,7 @@ impl<'a> HaproxyMonitor<'a> {
             let (reaches_sql, events) = (Arc::new(AtomicBool::new(true)), events.clone());
             let on_report = move |report| events.send(ProxyEvent::Report(position, report)).is_ok();
             watch_agent(config, member, Arc::clone(&reaches_sql), on_report)?;
-            members.push(WatchedMember { report: AgentReport::Pending, reaches_sql });
+            members.push(WatchedMember { report: AgentReport::Pending, last_term: None, reaches_sql });
         }
         Ok(HaproxyMonitor {
             config,
@@ -148,7 +153,8 @@ impl<'a> HaproxyMonitor<'a> {
         for (member, watched) in config.members.iter().zip(&self.members) {
             let is_sql_port_open = snapshot.is_sql_port_open(member);
             watched.reaches_sql.store(is_sql_port_open, Ordering::Relaxed);
-            links.push(MemberLink { name: &member.name, report: &watched.report, is_sql_port_open });
+            let recent_term = watched.last_term.filter(|(_, at)| at.elapsed() < TERM_MEMORY).map(|(term, _)| term);
+            links.push(MemberLink { name: &member.name, report: &watched.report, recent_term, is_sql_port_open });
         }
         let current = config.members.iter().find(|member| snapshot.is_served_by(member));
         let route = choose_route(&links, current.map(|member| member.name.as_str()));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use galera::wsrep::WsrepStatus;
-use protocol::rules::position::determine_position_status;
+use protocol::rules::position::{determine_position_status, discard_outdated_start_position};
 use protocol::types::capacity::Capacity;
 use protocol::types::cluster_topology::Member;
 use protocol::types::control::{ControlReply, ControlRequest};
@@ -68,7 +68,7 @@ pub fn observe_files_and_processes(
         offline_position,
         boot_uuid(),
     );
-    Observation {
+    discard_outdated_start_position(Observation {
         member: member_identity(config, own_member),
         observed_at: log::now_rfc3339(),
         supervisor,
@@ -104,7 +104,7 @@ pub fn observe_files_and_processes(
         out_of_rotation: out_of_rotation::is_out_of_rotation(&config.paths.state_dir),
         position_status,
         applied_all_delivered: false,
-    }
+    })
 }
 
 /// Observes the local member directly, with fresh SQL and supervisor polls. For programs other than the supervisor and

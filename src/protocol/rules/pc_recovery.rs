@@ -396,14 +396,16 @@ fn missing_members_blocker(
 
 #[cfg(test)]
 mod tests {
+    use galera::grastate::Grastate;
     use galera::table_test::check_all_rows;
     use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
     use super::*;
     use crate::fixtures::*;
+    use crate::rules::position::discard_outdated_start_position;
     use crate::types::arbitrator::ArbitratorPollResult;
     use crate::types::datadir::FileState;
-    use crate::types::position_status::UnknownPositionReason;
+    use crate::types::position_status::{PositionSource, UnknownPositionReason};
 
     fn label(decision: PcRecoveryDecision) -> String {
         match decision {
@@ -413,6 +415,30 @@ mod tests {
             PcRecoveryDecision::Blocked(reason) => reason.to_string(),
             PcRecoveryDecision::NoSavedView => "no view".into(),
         }
+    }
+
+    // A joiner is left alone in the last view when its donor gets SIGTERM.
+    #[test]
+    fn pc_recovery_waits_for_the_position_of_a_server_that_is_shutting_down() {
+        let started_at_7 = |phase| {
+            let position = Position::new(STATE_UUID, 7).unwrap();
+            running(2, 7).with_phase(phase).with(|o| {
+                o.position_status = PositionStatus::Known { position, source: PositionSource::StartArgument };
+            })
+        };
+        let clean_at_20 = Grastate { version: "2.1".into(), uuid: STATE_UUID, seqno: 20, safe_to_bootstrap: false };
+        let unsupervised = started_at_7(SupervisorPhase::Serving).without_supervisor();
+        let rows = [
+            (started_at_7(SupervisorPhase::Starting), true),
+            (started_at_7(SupervisorPhase::Serving), false),
+            (started_at_7(SupervisorPhase::Stopping), false),
+            (unsupervised.with(|o| o.disk.grastate = FileState::Present(clean_at_20)), false),
+        ];
+        check_all_rows(rows, |(donor, is_ready)| {
+            let joiner = down_member(0, 9).with_saved_view(saved_view(0, 7, &[0]));
+            let others = [reachable(down_member(1, 8)), reachable(discard_outdated_start_position(donor))];
+            assert_eq!(matches!(check_pc_recovery(&joiner, &others), PcRecoveryDecision::Ready { .. }), is_ready);
+        });
     }
 
     // Covers: K1, K12, K17

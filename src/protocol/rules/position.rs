@@ -48,6 +48,7 @@ use galera::wsrep_recover::RecoveredPosition;
 use crate::state::{DatadirFingerprint, MemberState, PendingJoin};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::observation::PositionRegression;
+use crate::types::observation::{Observation, SupervisorPhase};
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 use crate::types::server_process::ServerProcess;
 
@@ -483,6 +484,26 @@ pub fn determine_position_status(
             UnknownPositionDetail::StartedWithoutPosition,
         ),
     }
+}
+
+/// Makes the position of a server unknown if it is only the start argument, and the server may have committed since.
+/// A server that hangs or is shutting down reports no status either, and would otherwise seem to be far behind.
+pub fn discard_outdated_start_position(mut observation: Observation) -> Observation {
+    let PositionStatus::Known { position, source: PositionSource::StartArgument } = observation.position_status else {
+        return observation;
+    };
+    let phase = observation.supervisor.status().map(|supervisor| supervisor.phase);
+    let stopped_at = observation.disk.grastate.content().and_then(Grastate::clean_shutdown_position);
+    let may_have_committed = observation.may_have_been_primary_since_start()
+        || matches!(phase, Some(SupervisorPhase::Serving | SupervisorPhase::Stopping))
+        || stopped_at.is_some_and(|stopped_at| stopped_at != position);
+    if may_have_committed {
+        observation.position_status = PositionStatus::unknown(
+            UnknownPositionReason::NotRecoveredYet,
+            UnknownPositionDetail::ServerRanSinceRecovery,
+        );
+    }
+    observation
 }
 
 #[cfg(test)]

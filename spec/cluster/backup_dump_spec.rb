@@ -124,7 +124,6 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
 
   it 'says what take is waiting for while writes are stalled' do
     holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = 'SELECT SLEEP(60)'"
-    # The administrator's sessions are never guessed to hold a lock.
     rows(0, "CREATE TABLE rescue.locked (id INT PRIMARY KEY); CREATE USER locker IDENTIFIED BY 'p'; GRANT ALL ON rescue.* TO locker")
     client = %W[mariadb --no-defaults --socket=#{Lab::SOCKET} --user=locker --password=p]
     sessions = [Thread.new { lab.exec(0, *client, '-e', 'LOCK TABLES rescue.locked READ; SELECT SLEEP(60)', limit: 90) }]
@@ -134,7 +133,7 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     output = lab.vm(0).path('/tmp/take.err')
     File.write(output, '')
     taking = Thread.new { when_idle { lab.exec(0, 'sh', '-c', "#{BackupHelpers::RUN} take 2>/tmp/take.err", limit: 240) } }
-    wait('take to name the lock holder', 30) { File.read(output).split.join(' ').match?(/Waiting for the server.*writes have been blocked.* #{session} of locker/) }
+    wait('take to name the blocked statement', 30) { File.read(output).split.join(' ').match?(/Waiting for the server.*writes have been blocked.*ALTER TABLE/) }
     rows(0, "KILL #{session}")
     expect_success(taking.value)
   ensure

@@ -265,6 +265,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.monit(2, 'unmonitor', 'mariadb')
     lab.exec(2, 'pkill', '-KILL', '-x', 'mariadbd')
     wait('the supervisor to exit') { supervisor(2).nil? }
+    lab.exec(2, 'rm', '-f', '/var/vcap/store/mariadb/galera/disk-reserve')
     lab.exec(2, 'dd', 'if=/dev/zero', 'of=/var/vcap/store/full', 'bs=1M', limit: 60)
     write(0, 'while the disk of mysql/2 is full')
     logged = log(2).size

@@ -8,9 +8,9 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   # A mariadbd that waits for disk space does not exit after SIGTERM. The short drain timeout has it killed sooner.
   # The gcache holds all that the examples write, because a disk has no room for an overflow page of 128 MiB.
   properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20, 'drain.timeout' => '20s',
-                 'drain.grace' => '1s', 'gcache_size' => '32M', 'join_stall_timeout' => "#{30 * Lab::TIMEOUT_FACTOR}s",
+                 'drain.grace' => '1s', 'stalled_member_timeout' => 'never', 'gcache_size' => '32M', 'join_stall_timeout' => "#{30 * Lab::TIMEOUT_FACTOR}s",
                  'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'app' } } }
-  ClusterSpec.with_lab(self, 'exhaust', ops: Lab::OpsFiles.minimal('backup'), disk: 200,
+  ClusterSpec.with_lab(self, 'exhaust', ops: Lab::OpsFiles.minimal('backup'), disk: 299,
                                         properties: properties.transform_keys { |name| "mariadb.#{name}" }.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
 
   def binlog_mib(instance) = Dir[lab.vm(instance).path(data_path(instance, 'mysql-bin.0*'))].sum { |file| File.size?(file).to_i } >> 20
@@ -28,8 +28,11 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
 
   # Leaves each member the given KiB, and commits on mysql/0 until writes hang. Adds the acknowledged writes to the ledger.
   def fill_disks_with_binlogs(free_kib)
-    lab.members.zip(free_kib) do |i, kib|
-      expect(lab.exec(i, 'sh', '-c', "fallocate -l $(($(df -k --output=avail /var/vcap/store | tail -1) - #{kib}))K /var/vcap/store/ballast")).to be_ok
+    %w[filler second-filler].each do |file|
+      lab.members.zip(free_kib) do |i, kib|
+        expect(lab.exec(i, 'sh', '-c', "sync -f /var/vcap/store; fallocate -l $(($(df -k --output=avail /var/vcap/store | tail -1) - #{kib}))K /var/vcap/store/#{file}")).to be_ok
+      end
+      wait('the reserves to be released') { lab.members.all? { |i| log(i).include?('disk_reserve.released') } }
     end
     notes = Array.new(200) { |n| "filling #{SecureRandom.hex(4)} #{n}" }
     script = notes.map { |note| "BEGIN; #{rewrite_row(15_000)}; INSERT INTO ledger.entries VALUES ('#{note}'); COMMIT; SELECT '#{note}';\n" }
@@ -40,40 +43,16 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   end
 
   it 'purges the oldest binary logs beyond the size limit' do
-    rows(0, Array.new(14) { rewrite_row(500_000) }.join(';'))
-    wait('every member to purge binary logs') { lab.members.all? { |i| binlog_mib(i).between?(5, 8) && log(i).include?('binlog.purged') } }
+    rows(0, Array.new(21) { rewrite_row(500_000) }.join(';'))
+    wait('every member to purge binary logs') { lab.members.all? { |i| binlog_mib(i).between?(9, 13) && log(i).include?('binlog.purged') } }
   end
 
-  it 'shows what fills the disks, and resumes writes after the advised commands' do
-    2.times do
-      rows(0, "#{rewrite_row(500_000)}; #{rewrite_row(10)}")
-      lab.members.each { |i| rows(i, 'SET wsrep_sync_wait = 1; SELECT id FROM ledger.filler; FLUSH LOCAL BINARY LOGS') }
-    end
-    fill_disks_with_binlogs([300, 300, 300])
-    text = wait('a disk scan that includes the ballast') { status_text.then { |it| it if it.match?(/other files \d+ MiB/) } }
-    expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/binary logs \d+ MiB/)
-    expect(text).not_to include('Flow control', 'Stop it if')
-    commands = ctl(0, 'status').out[/yet:\n(.*?PURGE BINARY LOGS.*?)$/m, 1]
-    lab.members.each do |i|
-      # The failed write may have left a few blocks, which would be enough for PURGE BINARY LOGS.
-      expect(lab.exec(i, 'sh', '-c', 'dd if=/dev/zero bs=1k oflag=sync >>/var/vcap/store/ballast').err).to include('No space left')
-      expect(lab.exec(i, 'sh', '-ec', commands, limit: 20)).to be_ok
-    end
-    # MariaDB retries a write that found no space once a minute.
-    expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('after the purge')", limit: 90)).to be_ok
-    expect_nothing_lost
-    # The index no longer lists the deleted files.
-    lab.members.each { |i| expect(lab.exec(i, 'sh', '-c', 'cd /var/vcap/store/mariadb/data && xargs ls <mysql-bin.index')).to be_ok }
-  ensure
-    lab.members.each { |i| lab.exec(i, 'rm', '/var/vcap/store/ballast') }
-  end
-
-  it 'gets a deploy with larger disks through while all disks are full' do
+  it 'gets a deploy with larger disks through while all disks are full and their reserves are used up' do
     rows(0, rewrite_row(10))
     # mysql/0 acknowledges commits that the others have no space to apply, and is stopped first.
     fill_disks_with_binlogs([500, 300, 300])
     expect(wsrep(0, 'last_committed').to_i).to be > wsrep(2, 'last_committed').to_i
-    lab.deploy(disk: 400)
+    lab.deploy(disk: 600)
     expect(log(0, 'mariadb/post-start.stdout.log')).to include('members whose persistent disk is full (mysql/1, mysql/2)')
     wait_healthy
     write(2, 'on the larger disks')

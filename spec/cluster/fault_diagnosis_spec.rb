@@ -7,7 +7,7 @@ require_relative 'support/cluster_helpers'
 RSpec.describe 'fault diagnosis', type: :cluster do
   ClusterSpec.with_lab(self, 'faults', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL,
                                       properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.join_stall_timeout' => '30s',
-                                                    'mariadb.watch_locks' => true })
+                                                    'mariadb.stalled_member_timeout' => 'never' })
 
   def client
     'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
@@ -111,14 +111,14 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it 'reports a frozen file system without killing or restarting mariadbd' do
     hanging_disk(2) do
       expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'DiskFull', 'mysql/0' => 'MemberOk' },
-                       messages: [%r{disk of mysql/2 is not writable}, /a test write has been hanging for \d\d s/, /Stop it if two others are Synced/])
+                       messages: [%r{disk of mysql/2 is full or not writable}, /a test write has been hanging for \d\d s/, /Stop it if two others are Synced/])
     end
     wait_healthy
     wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
   end
 
   # Covers: T6
-  it 'reports writes stalled behind DDL that waits for a lock, names the session, and fails the health check' do
+  it 'reports writes stalled behind DDL that waits for a lock, names the statement, and fails the health check' do
     holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP(300)'"
     lab.sql(0, 'CREATE TABLE x.locked (a INT); CREATE TABLE x.free (a INT)')
     session = ->(statement) { "(echo '#{statement}' | #{client}) >/dev/null 2>&1 &" }
@@ -126,8 +126,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
-                     screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/,
-                              %r{DEGRADED.*Writes are blocked on mysql/0}, /-e 'KILL #{value(0, holder)}'/])
+                     screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /stays in the cluster because stalled_member_timeout/,
+                              %r{DEGRADED.*Writes are blocked on mysql/0}, /-e 'SHOW PROCESSLIST'/])
     wait('the health check to fail', 90) { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
     lab.exec(0, 'pkill', '-x', 'mariadb')
@@ -157,10 +157,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, messages: [%r{#{tmp}: a test write failed: No space left}])
     wait('the health check to fail', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
     expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
-    agent_log = Lab::LogTail.new(lab.vm(0), Lab::LogTail::AGENT)
     lab.exec(0, 'sh', '-c', "umount #{tmp}")
-    # One successful write is not enough for the health check to pass again.
-    expect(wait('the disk fault to clear') { agent_log.read[/health\.changed.*code=(?!disk-fault|hung)\K\S+ healthy=\w+/] }).to eq('writes-stalled healthy=false')
     wait('the missing index to be reported') { diagnosis['code'] == 'MembersDiffer' }
     rows(1, 'DROP TABLE x.big')
     wait_no_differences
@@ -190,40 +187,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   end
 
   # Covers: T6
-  it 'names a lock that stalls the cluster, kills its session once the account is idle, and spares a long query' do
-    rows(2, "CREATE USER forgets IDENTIFIED BY 'p'; GRANT ALL ON x.* TO forgets; CREATE TABLE x.report (a INT PRIMARY KEY); INSERT INTO x.report VALUES (1)")
-    sessions = ->(condition) { rows(2, "SELECT ID FROM information_schema.PROCESSLIST WHERE #{condition}").flatten }
-    forgets, report = "#{client} --user=forgets -pp", 'SELECT SLEEP(900) FROM x.report'
-    lab.exec(2, 'sh', '-c', "((echo 'LOCK TABLES x.t READ;'; sleep 900) | #{forgets}) >/dev/null 2>&1 &")
-    [client, forgets].each { |who| lab.exec(2, 'sh', '-c', "#{who} -e '#{report}' >/dev/null 2>&1 &") }
-    holder = nil
-    wait('the lock and both long queries') do
-      holder = value(2, "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_READ_ONLY'")
-      holder && sessions["INFO = '#{report}'"].size == 2
-    end
-    stall_events = -> { [0, 1].map { |i| log(i, 'galera-agent/galera-agent.log').scan(/health.changed.*writes-stalled/) } }
-    before = stall_events.call
-    rows(0, 'INSERT INTO x.t (b) VALUES (606)')
-    write_many(0, 200)
-    # Another reader of the table makes MariaDB overwrite the state of the waiting applier.
-    rows(2, 'SET wsrep_sync_wait = 0; SELECT COUNT(*) FROM x.t')
-    wait('the stall to exceed its time limit', 150) { sleep 2 and observation(2).dig('write_stall', 'stalled_secs').to_i > 70 }
-    expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'WritesStalled' }, messages: [%r{paused by flow control from mysql/2}, /held by session #{holder} of forgets/])
-    wait('the health check to fail') { http(2, '/', auth: false) == [503, 'writes-stalled'] }
-    # While the account has an active session, this could be a dump that locks in one session and reads in another.
-    rows(2, "KILL #{sessions["USER = 'forgets' AND ID <> #{holder}"].first}")
-    wait('the locking session to be killed') { sessions["ID = #{holder}"].empty? }
-    expect([stall_events.call, sessions["INFO = '#{report}'"].size]).to eq([before, 1])
-    wait('the acknowledged write to be applied') { value(2, 'SELECT COUNT(*) FROM x.t WHERE b = 606') == '1' }
-  ensure
-    [0, 2].each { |i| lab.exec(i, 'pkill', '-x', 'mariadb') }
-    lab.exec(2, 'pkill', '-f', '^sleep 900$')
-    wait('the cluster to be Healthy again', 150) { diagnosis['code'] == 'Healthy' && http(2, '/', auth: false) == [200, 'synced'] }
-  end
-
-  # Covers: T6
   it 'does not report a stall for steady writes, a slow link, a long query or a backup lock' do
-    stall_events = -> { lab.members.map { |i| log(i, 'galera-agent/galera-agent.log').scan(/writes-stalled|session\.killed/) } }
+    stall_events = -> { lab.members.map { |i| log(i, 'galera-agent/galera-agent.log').scan(/writes-stalled/) } }
     sleeping = ->(i, seconds) { rows(i, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND TIME >= #{seconds}").flatten }
     session = ->(i, statement) { lab.exec(i, 'sh', '-c', "#{client} -e 'SET wsrep_sync_wait = 1; #{statement}' >/dev/null 2>&1 &") }
     before = stall_events.call
@@ -312,7 +277,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
                      messages: [/partitioned from the primary component; it rejoins once the network is back/])
     cut_group(1, 0)
     expect_diagnosis('AllNonPrimaryPartitioned', 12, lab.instances.to_h { |i| [i, 'NonPrimary'] },
-                     messages: [/split into several components without quorum; links between them are down/, /Caution Do not bootstrap: the partitions would diverge/])
+                     messages: [/split into several components without quorum; links between them are down/, /Caution Bootstrap only with galera-ctl/])
     heal_group
     wait_healthy
   ensure

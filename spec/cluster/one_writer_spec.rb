@@ -5,7 +5,9 @@ require_relative 'support/writer_helpers'
 
 RSpec.describe 'the single writer', type: :cluster do
   include WriterHelpers
-  ClusterSpec.with_lab(self, 'writer', ops: ClusterSpec::DEFAULT, properties: ClusterSpec::CLIENT_PROPERTIES.merge('proxy.reader_port' => 3308, 'mariadb.event_scheduler' => true))
+  # One example holds the cluster in flow control.
+  properties = { 'proxy.reader_port' => 3308, 'mariadb.event_scheduler' => true, 'mariadb.stalled_member_timeout' => '1h' }
+  ClusterSpec.with_lab(self, 'writer', ops: ClusterSpec::DEFAULT, properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
 
   before do
     rows(0, "#{Lab::LedgerWriter::CREATE_TABLE}; CREATE TABLE IF NOT EXISTS ledger.accounts (id INT PRIMARY KEY); REPLACE INTO ledger.accounts VALUES (1)")

@@ -172,6 +172,9 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     starts = -> { log(2).scan('mariadbd.started').size }
     before = starts.call
     [0, 1].each { |i| expect(lab.exec(i, 'mkfifo', '-m', '666', data_path(i, 'ledger/slow.frm'))).to be_ok }
+    # Stands in for the work of the DDL. A server that does nothing is blocked, and is not chosen as a donor.
+    work = 'DO (SELECT COUNT(*) FROM ledger.seq_1_to_10000 WHERE SLEEP(0.1) + BENCHMARK(100000, MD5(seq)))'
+    workers = [0, 1].map { |i| Thread.new { lab.sql(i, work, limit: 300) } }
     # Only appliers must be held. A client session would show as "Waiting to execute in isolation", and so as blocked.
     rows(2, 'DROP VIEW IF EXISTS ledger.slow')
     in_ddl = -> { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
@@ -186,10 +189,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     [0, 1].each { |i| lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data_path(i, 'ledger/slow.frm')) }
     wait_healthy(limit: 240)
     expect(starts.call).to eq(before + 1)
+  ensure
+    [0, 1].each { |i| lab.sql(i, "KILL #{lab.sql(i, "SELECT id FROM information_schema.PROCESSLIST WHERE info LIKE 'DO (%'").out}") }
+    workers&.each(&:join)
   end
 
   # Covers: T7
-  it 'times out behind a DDL that waits for a lock, and then uses only a donor that is not blocked' do
+  it 'waits while a DDL waits for a lock on every donor, and then uses only a donor that is not blocked' do
     write(0, 'before a blocked DDL')
     rows(0, 'CREATE OR REPLACE TABLE ledger.locked (a INT PRIMARY KEY)')
     lab.stop(2)
@@ -200,12 +206,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     end
     ddl = Thread.new { lab.sql(0, 'ALTER TABLE ledger.locked ADD b INT', limit: 300) }
     wait('both members to be in the DDL') { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
+    wait('both members to report the stall') { [0, 1].all? { |i| observation(i)['write_stall'] } }
     before = log(2).size
     lab.start(2, await: false)
     wait_detail(2, %r{no member can be a donor: mysql/0: writes are stalled.*; mysql/1: writes are stalled}, 50)
     holders[0].close
     wait('mysql/2 to join') { synced?(2) }
-    expect(log(2)[before..]).to match(%r{state transfer has received no data.*donor.chosen [^\n]*from=mysql/0$}m)
+    expect(log(2)[before..]).to match(%r{donor.chosen [^\n]*from=mysql/0$}m)
   ensure
     holders&.each_value(&:close)
     ddl&.join

@@ -40,7 +40,7 @@ RSpec.describe 'Alert rules' do
   end
   job_stopped = ->(instances) { [instances, healthy['mysql/2'].keys.grep(/\Abackup_/).to_h { |name| [name, nil] }.merge('backup_job_running' => 0)] }
 
-  # Scenario => [changes, expected alerts]. An expected alert is "NAME", "NAME MEMBER" or "NAME code=CODE".
+  # Scenario => [changes, expected alerts]. An expected alert is "NAME [MEMBER] [LABEL=VALUE]".
   scenarios = {
     'a healthy cluster' => [[], []],
     'lost quorum' => [[['mysql/0', unhealthy['non-primary']], ['mysql/1', unhealthy['stopped']], diagnosis['MinorityOnly'], *vm_lost['mysql/2'], no_servers,
@@ -50,6 +50,7 @@ RSpec.describe 'Alert rules' do
     'a split brain' => [[diagnosis['SplitBrain']], ['GaleraSplitBrain']],
     'a lock that stalls writes' => [[diagnosis['PrimaryWritesStalled']], ['GaleraWritesStalled']],
     'a full disk that stalls writes' => [[diagnosis['PrimaryWritesStalled'], ['mysql/1', { 'disk_fault' => 1, 'disk_free_bytes' => 0, **unhealthy['disk-fault'] }]], ['GaleraDiskFailing mysql/1']],
+    'a member that has blocked writes' => [[['mysql/1', { 'recent_removal{cause="lock"}' => 1 }]], ['GaleraMemberRemoved mysql/1 cause=lock']],
     'a very slow disk' => [[['mysql/1', { 'disk_sync_seconds' => 3 }]], ['GaleraDiskFailing mysql/1']],
     'a disk latency around 2 seconds that stalls writes' => [[diagnosis['PrimaryWritesStalled'], ['mysql/1', hovering_latency]], ['GaleraWritesStalled']],
     'a disk latency around 2 seconds on an unhealthy member' => [[['mysql/1', { **hovering_latency, **unhealthy['stopped'] }]], ['GaleraMemberDown mysql/1']],
@@ -143,8 +144,8 @@ RSpec.describe 'Alert rules' do
 
   scenarios.each do |scenario, (changes, expected)|
     it "fire #{expected.empty? ? 'nothing' : "only #{expected.join(', ')}"} for #{scenario}", :extended do
-      alerts = expected.map(&:split).map do |name, detail|
-        extra = detail.to_s.start_with?('code=') ? { 'code' => detail.delete_prefix('code=') } : { 'member' => detail }.compact
+      alerts = expected.map(&:split).map do |name, *details|
+        extra = details.to_h { |detail| detail.include?('=') ? detail.split('=') : ['member', detail] }
         [name, { 'deployment' => 'b', 'cluster' => 'galera', **extra }]
       end
       expect_promtool_to_pass(promtool_test(input_series('a', []) + input_series('b', changes), alerts))

@@ -37,7 +37,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       'max_allowed_packet' => ['1G', 'max_allowed_packet' => '1G'],
       'wait_timeout' => [600, 'wait_timeout' => '600'],
       'local_infile' => [false, 'local_infile' => 'OFF'],
-      'watch_locks' => [true, 'plugin_load_add' => 'metadata_lock_info'],
       'audit_log.enabled' => [true, 'server_audit_logging' => 'ON', 'server_audit_events' => 'QUERY_DDL,QUERY_DCL', 'server_audit_excl_users' => 'vcap',
                               'server_audit_file_rotate_size' => '100000000', 'server_audit_file_rotations' => '9'],
       'slow_query_log.enabled' => [false, 'slow_query_log' => 'OFF'],

@@ -122,9 +122,9 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   it 'limits clients so that all proxies together stay below the max_connections of the writer' do
-    expect(haproxy.scan(/^frontend mariadb\n.*\n  maxconn (\d+)/).flatten).to eq(['225'])
-    expect(haproxy(links: links(mariadb: { 'max_connections' => 2000 }))).to include('maxconn 900')
-    expect(haproxy({ 'max_connections' => 7 })).to include("maxconn 7\n")
+    expect(haproxy.scan(/^frontend mariadb\n.*\n  maxconn (\d+)\n.*reject if { fe_conn gt (\d+)/).flatten).to eq(%w[241 225])
+    expect(haproxy(links: links(mariadb: { 'max_connections' => 2000 }))).to include('fe_conn gt 900 ')
+    expect(haproxy({ 'max_connections' => 7 })).to include('fe_conn gt 7 ')
   end
 
   it 'fails without its links' do

@@ -1,8 +1,5 @@
 //! Background thread that polls all agents every ten seconds and diagnoses the cluster, for metrics and the status
 //! page. A diagnosis change that two consecutive polls confirm is journaled and passed to the operator's hooks.
-//!
-//! The thread's only action on the database is to kill an idle session whose table lock blocks the whole cluster; see
-//! [`lock_holder_kill`].
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -12,16 +9,14 @@ use anyhow::Result;
 use diagnostics::diagnosis::{ClusterCode, Diagnosis, HealthClass, diagnose};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
+use host::log;
 use host::processes::operator_hooks::{self, OperatorHookKind};
 use host::state::journal::Journal;
-use host::{log, sql};
 use protocol::log_event::LogLevel;
-use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
 use protocol::types::observation::{PeerStatus, PollResult};
 use serde_json::json;
 
-use crate::lock_holder_kill::{self, kill_session_if_idle};
 use crate::snapshot::ObservationSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -37,8 +32,8 @@ pub(crate) struct DiagnosedClusterPoll {
     pub(crate) peers: Vec<PeerStatus>,
     pub(crate) wall_time: SystemTime,
     pub(crate) polled_at: Instant,
-    /// Start time of the poll if it found another member healthy and able to write; otherwise `None`.
-    pub(crate) peer_served_at: Option<Instant>,
+    /// Whether another member is healthy and able to write.
+    pub(crate) is_peer_serving: bool,
     /// Number of members whose agent answered, including this one.
     pub(crate) reachable_count: usize,
     pub(crate) diagnosis_changes: u64,
@@ -102,12 +97,11 @@ impl ClusterPoller {
     ) -> Duration {
         let Ok((me, others)) = self.config.self_and_peers() else { return POLL_INTERVAL };
         let (agents, timeout) = (&self.config.agents, self.config.timeouts.agent);
-        let started_at = Instant::now();
         let mut peers =
             AgentClient::new(agents, timeout, self.config.mariadb.galera_port).poll_cached_observations(&others);
         let serves =
             |peer: &PeerStatus| peer.observation().is_some_and(|o| is_healthy_and_unimpaired(o, self.health_policy));
-        let peer_served_at = peers.iter().any(serves).then_some(started_at);
+        let is_peer_serving = peers.iter().any(serves);
         let own = own();
         peers.push(match &own {
             Some(own) => PeerStatus::from_observation(me, own.observation.clone()),
@@ -126,11 +120,8 @@ impl ClusterPoller {
             self.on_diagnosis_changed(&diagnosis);
         }
         self.previous_code = Some(code);
-        let in_maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation))
-            .active_for_member(&self.config.instance)
-            .is_some();
         let poll = DiagnosedClusterPoll {
-            peer_served_at,
+            is_peer_serving,
             wall_time: SystemTime::now(),
             reachable_count: peers.iter().filter(|v| v.observation().is_some()).count(),
             polled_at: Instant::now(),
@@ -143,28 +134,7 @@ impl ClusterPoller {
         if let Ok(mut shared) = shared.lock() {
             *shared = Some(Arc::new(poll));
         }
-        if let Some(session) = own
-            .as_ref()
-            .and_then(|own| lock_holder_kill::lock_holder_to_kill(&own.observation, own.position_age(), in_maintenance))
-        {
-            self.kill_idle_session(session);
-        }
         if self.confirmed_code == Some(code) { POLL_INTERVAL } else { CONFIRMATION_INTERVAL }
-    }
-
-    /// Kills a lock-holding session if it is still idle. After a failure, the next poll finds the session again.
-    fn kill_idle_session(&self, session: u64) {
-        let server = &self.config.mariadb;
-        match kill_session_if_idle(&server.socket, &server.admin_user, session, lock_holder_kill::IDLE_LOCK_TIMEOUT) {
-            Ok(Some(user)) => {
-                log::warn("session.killed", &[("session", &session), ("user", &user)]);
-                self.journal.record_event("session.killed", json!({"session": session, "user": user}));
-            }
-            Ok(None) => {}
-            Err(e) => {
-                log::warn("session.kill_failed", &[("session", &session), ("reason", &sql::to_readable_error(e))])
-            }
-        }
     }
 
     fn on_diagnosis_changed(&mut self, diagnosis: &Diagnosis) {

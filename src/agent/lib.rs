@@ -10,7 +10,7 @@
 //! | `cluster_poller`, `serving_peer_monitors` | Threads that poll the other members |
 //! | `writer`, `causal_read` | Claiming and handing over the writer role, and the check that a member has caught up |
 //! | `maintenance` | Maintenance mode records |
-//! | `lock_holder_kill` | Ending an idle session that blocks the whole cluster |
+//! | `stall` | Taking the member out of the cluster while it blocks the others |
 //! | `scheduled_events` | Enabling the scheduled events on the writer |
 //! | [`metrics`] | The definitions and the text format of the Prometheus metrics |
 
@@ -18,7 +18,6 @@ mod causal_read;
 mod cluster_poller;
 pub mod config;
 pub mod http;
-mod lock_holder_kill;
 mod maintenance;
 pub mod metrics;
 mod observation_loop;
@@ -28,5 +27,6 @@ mod scheduled_events;
 pub mod server;
 mod serving_peer_monitors;
 mod snapshot;
+mod stall;
 mod state;
 mod writer;

@@ -10,8 +10,7 @@ use galera::position::Position;
 use host::log;
 use host::mariadbd::eviction::clear_completed_eviction;
 use protocol::log_event::LogLevel;
-use protocol::rules::health::{HealthState, MemberHealth};
-use protocol::rules::health_tracker::HealthTracker;
+use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
 use protocol::types::writer::WriterStatus;
 use tokio::sync::watch;
 
@@ -19,6 +18,7 @@ use super::cluster_poller::{SharedClusterPoll, latest_poll};
 use super::serving_peer_monitors::ServingPeerMonitor;
 use crate::observer::MemberObserver;
 use crate::snapshot::ObservationSnapshot;
+use crate::stall::StallStatus;
 
 /// Maximum interval between observations. A request can trigger one sooner.
 pub(crate) const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,7 +26,8 @@ pub(crate) const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
 /// Observes the local member every second, or sooner on request, and publishes the result with the member's health.
 pub(crate) struct ObservationLoop {
     pub(crate) observer: MemberObserver,
-    pub(crate) health: HealthTracker,
+    pub(crate) policy: HealthPolicy,
+    pub(crate) stall: watch::Receiver<StallStatus>,
     pub(crate) serving_peer: ServingPeerMonitor,
     pub(crate) cluster_poll: SharedClusterPoll,
     pub(crate) writer: watch::Receiver<Option<WriterStatus>>,
@@ -34,9 +35,9 @@ pub(crate) struct ObservationLoop {
 
 impl ObservationLoop {
     /// Runs until either channel is closed.
-    pub(crate) fn run(mut self, publish: &watch::Sender<Option<Arc<ObservationSnapshot>>>, wakeups: &Receiver<()>) {
-        let (origin, mut last_logged) = (Instant::now(), None);
-        let mut position: (Option<Position>, Instant) = (None, origin);
+    pub(crate) fn run(self, publish: &watch::Sender<Option<Arc<ObservationSnapshot>>>, wakeups: &Receiver<()>) {
+        let mut previous_health = None;
+        let mut position: (Option<Position>, Instant) = (None, Instant::now());
         loop {
             let started_at = Instant::now();
             let mut observation = self.observer.observe();
@@ -47,12 +48,14 @@ impl ObservationLoop {
                     || WriterStatus { member: observation.member.name.clone(), ..WriterStatus::default() };
                 observation.writer = Some(self.writer.borrow().clone().unwrap_or_else(before_first_poll));
             }
-            let peer_served_at = match self.serving_peer.is_another_member_serving(&observation) {
-                Some(serves) => serves.then_some(started_at),
-                None => latest_poll(&self.cluster_poll).and_then(|poll| poll.peer_served_at),
-            };
-            let peer_served_at = peer_served_at.map(|at| at.saturating_duration_since(origin));
-            let health = self.health.on_observation(&mut observation, origin.elapsed(), peer_served_at);
+            observation.write_stall = self.stall.borrow().current.clone();
+            let is_peer_serving = self
+                .serving_peer
+                .is_another_member_serving(&observation)
+                .unwrap_or_else(|| latest_poll(&self.cluster_poll).is_some_and(|poll| poll.is_peer_serving));
+            let health = evaluate_health(&observation, self.policy)
+                .with_donor_grace(previous_health.as_ref(), self.policy)
+                .with_last_member_fallback(is_peer_serving);
             if position.0 != observation.position_status.position() {
                 position = (observation.position_status.position(), started_at);
             }
@@ -68,7 +71,7 @@ impl ObservationLoop {
                 return;
             }
             // Log only after publishing, because the log disk may be the one that hangs.
-            log_health_change(&mut last_logged, health);
+            log_health_change(&mut previous_health, health);
             cleanup.iter().for_each(log_cleanup);
             let remaining = OBSERVATION_INTERVAL.saturating_sub(started_at.elapsed());
             if let Err(RecvTimeoutError::Disconnected) = wakeups.recv_timeout(remaining) {
@@ -109,7 +112,6 @@ fn summarize_health(state: &HealthState) -> (LogLevel, String) {
         | HealthState::NotReady
         | HealthState::ReadOnly
         | HealthState::RejectingQueries
-        | HealthState::RecentlyStalled
         | HealthState::Unresponsive
         | HealthState::TooManyConnections
         | HealthState::SqlError(_)

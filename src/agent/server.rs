@@ -17,6 +17,7 @@ use consistency::{definitions, errand_election};
 use host::agent_api::routes;
 use host::config::MemberConfig;
 use host::log;
+use socket2::SockRef;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
@@ -35,6 +36,8 @@ use crate::state::AgentState;
 /// Timeout for a request, including reading its body.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_BODY_BYTES: usize = 64 * 1024;
+/// Keeps an agent reachable on a path that drops large packets, so that the other members can prove a recovery.
+const MAX_SEGMENT_BYTES: u32 = 1200;
 
 /// Runs the agent until the process exits. Incident reports include the files in `config_dirs`, with secrets masked.
 pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<()> {
@@ -42,6 +45,7 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
     let address = SocketAddr::new(config.listen.address, config.listen.port);
     // Bind first, so that the agent fails immediately if the port is in use.
     let listener = std::net::TcpListener::bind(address).with_context(|| format!("could not listen on {address}"))?;
+    SockRef::from(&listener).set_tcp_mss(MAX_SEGMENT_BYTES).context("could not limit the segment size")?;
     listener.set_nonblocking(true).context("could not prepare the listener")?;
     let agent = AgentState::start(config, member, config_dirs)?;
     let shared_poll = Arc::clone(&agent.cluster_poll);

@@ -1,4 +1,4 @@
-//! Last-resort health: a member that is out of rotation, or is diverting clients after a write stall, still takes
+//! Last-resort health: a member that is out of rotation, or whose writes hang or fail, still takes
 //! clients if no other member can. Clients have no writer until the member notices that, so it polls its peers every
 //! second while it is refusing clients. So does a member whose data differs.
 

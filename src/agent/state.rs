@@ -11,10 +11,11 @@ use consistency::store::ConsistencyStore;
 use host::config::MemberConfig;
 use host::net::control_socket;
 use host::sql;
+use host::state::journal::Journal;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::{HealthPolicy, MemberHealth};
-use protocol::rules::health_tracker::HealthTracker;
+use protocol::rules::stall::must_suspend_writes;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::SqlProbe;
 use tokio::sync::watch;
@@ -29,6 +30,7 @@ use crate::http::credentials::BasicAuthCredentials;
 use crate::observation_loop::{OBSERVATION_INTERVAL, ObservationLoop};
 use crate::observer::MemberObserver;
 use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
+use crate::stall::{self, StallStatus};
 use crate::writer::{self, WriterHandle};
 
 /// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
@@ -42,6 +44,7 @@ pub(crate) struct AgentState {
     pub(crate) config_dirs: Vec<PathBuf>,
     pub(crate) maintenance: Arc<MaintenanceManager>,
     pub(crate) writer: WriterHandle,
+    pub(crate) stall: watch::Receiver<StallStatus>,
     pub(crate) consistency: Arc<ConsistencyStore>,
     pub(crate) definitions: Arc<DefinitionMonitor>,
     better_peer: BetterPeerMonitor,
@@ -75,14 +78,17 @@ impl AgentState {
         let own_rank = move || own().map(|s| data_rank(&s.observation));
         let better_peer = BetterPeerMonitor::spawn(member_config.clone(), policy, own_rank)?;
         let is_refusing_clients =
-            move || recent().is_some_and(|s| s.observation.out_of_rotation || s.observation.stall_damping_active);
+            move || recent().is_some_and(|s| s.observation.out_of_rotation || s.health.state.is_write_impaired());
         let serving_peer =
             ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
         let (writer, writer_channels) = WriterHandle::new();
         crate::scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
+        let ((publish_stall, stall), disk_probe) =
+            (watch::channel(StallStatus::default()), Arc::clone(&observer.store_probe));
         let observation_loop = ObservationLoop {
             observer,
-            health: HealthTracker::new(policy),
+            policy,
+            stall: stall.clone(),
             serving_peer,
             cluster_poll: Arc::clone(&cluster_poll),
             writer: writer.status.clone(),
@@ -99,6 +105,7 @@ impl AgentState {
             config_dirs,
             maintenance,
             writer,
+            stall,
             consistency,
             definitions,
             better_peer,
@@ -109,6 +116,7 @@ impl AgentState {
             cluster_poll,
         });
         writer::spawn(&agent, writer_channels)?;
+        stall::spawn(&agent, disk_probe, publish_stall)?;
         Ok(agent)
     }
 
@@ -125,7 +133,25 @@ impl AgentState {
 
     /// Returns the latest observation, or `None` if there is none younger than `MAX_OBSERVATION_AGE`.
     pub(crate) fn latest_snapshot(&self) -> Option<Arc<ObservationSnapshot>> {
-        self.snapshot.borrow().clone().filter(|s| s.started_at.elapsed() < MAX_OBSERVATION_AGE)
+        self.snapshot_of_any_age().filter(|s| s.started_at.elapsed() < MAX_OBSERVATION_AGE)
+    }
+
+    pub(crate) fn snapshot_of_any_age(&self) -> Option<Arc<ObservationSnapshot>> {
+        self.snapshot.borrow().clone()
+    }
+
+    /// Returns whether a member's full disk forbids application writes.
+    pub(crate) fn must_suspend_writes(&self) -> bool {
+        let (own, poll) = (self.stall.borrow().current.clone(), self.latest_cluster_poll());
+        let peers =
+            poll.iter().flat_map(|poll| &poll.peers).filter(|peer| peer.member.name != self.member_config.instance);
+        must_suspend_writes(peers.filter_map(|peer| peer.observation()?.write_stall.as_ref()).chain(&own))
+    }
+
+    /// Logs and journals an event on another thread, so that a hung disk cannot block the caller.
+    pub(crate) fn report(&self, record: impl FnOnce(Journal) + Send + 'static) {
+        let journal = Journal::for_agent(&self.member_config.paths.state_dir);
+        let _ = std::thread::Builder::new().name("report".into()).spawn(move || record(journal));
     }
 
     /// Waits for an observation that starts after this call.
@@ -191,7 +217,7 @@ impl AgentState {
 
     /// Returns whether this member's own records put it in maintenance mode.
     pub(crate) fn is_in_maintenance(&self) -> bool {
-        self.latest_snapshot().is_some_and(|s| {
+        self.snapshot_of_any_age().is_some_and(|s| {
             ClusterMaintenance::from_observations([&s.observation])
                 .active_for_member(&self.member_config.instance)
                 .is_some()

@@ -85,7 +85,9 @@ impl JournalEvent {
             | "auto_bootstrap.finished"
             | "data.abandoned"
             | "data.restored"
-            | "session.killed" => EventKind::Decision,
+            | "stall.removed"
+            | "stall.ended"
+            | "stall.server_killed" => EventKind::Decision,
             "mariadbd.left_running" | "maintenance.expired" | "fence.expired" | "bootstrap.manual" => {
                 EventKind::Problem
             }
@@ -158,13 +160,9 @@ fn describe_event(event: &str, details: &Value) -> String {
             let before = if before.is_empty() { String::new() } else { format!(" (before: {before})") };
             format!("{}: {}{before}", field("/code"), field("/message"))
         }
-        "session.killed" => {
-            format!(
-                "killed idle session {} of {}: its lock was blocking all members",
-                field("/session"),
-                field("/user")
-            )
-        }
+        "stall.removed" => format!("left the cluster because it blocked writes: {}", field("/reason")),
+        "stall.ended" => "can apply writes again, and rejoins".into(),
+        "stall.server_killed" => format!("killed its blocked mariadbd: {}", field("/reason")),
         "writer.opened" => format!("became the writer (before: {})", field("/previous")),
         "writer.closed" => format!("is no longer the writer: {}", field("/reason")),
         SST_MEASURED_EVENT => format!("the SST took {} s", field("/seconds")),

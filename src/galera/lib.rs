@@ -20,6 +20,7 @@ pub mod position;
 pub mod prepare_log;
 pub mod release_series;
 pub mod server_errors;
+pub mod sst_log;
 #[cfg(any(test, feature = "testing"))]
 pub mod table_test;
 pub mod timestamp;

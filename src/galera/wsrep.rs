@@ -94,6 +94,8 @@ pub struct WsrepStatus {
     pub cluster_weight: Option<u64>,
     /// The provider options among `pc.ignore_sb` and `pc.ignore_quorum` that are enabled.
     pub quorum_override_options: Vec<String>,
+    /// Whether the server has cut its Galera connections because it was blocked. See [`Self::with_self_isolation`].
+    pub is_self_isolated: bool,
 }
 
 impl WsrepStatus {
@@ -147,12 +149,23 @@ impl WsrepStatus {
             local_cached_downto: number("wsrep_local_cached_downto").filter(|n| *n > 0),
             evs_delayed: text("wsrep_evs_delayed").to_owned(),
             evs_evict_list: text("wsrep_evs_evict_list").to_owned(),
+            is_self_isolated: false,
             cluster_weight: number("wsrep_cluster_weight"),
             quorum_override_options: enabled_provider_options(
                 text("wsrep_provider_options"),
                 &["pc.ignore_sb", "pc.ignore_quorum"],
             ),
         })
+    }
+
+    /// Records whether `gmcast.isolate` is set, which Galera does not report. A blocked server does not apply its loss
+    /// of quorum, so only the weight shows it.
+    pub fn with_self_isolation(mut self, is_self_isolated: bool) -> WsrepStatus {
+        if is_self_isolated && self.is_primary() && self.cluster_weight == Some(0) {
+            (self.cluster_status, self.cluster_size) = (WsrepClusterStatus::NonPrimary, 1);
+            self.incoming_addresses.clear();
+        }
+        WsrepStatus { is_self_isolated, ..self }
     }
 
     /// Returns whether a member of this primary component has more than one vote (`pc.weight`).

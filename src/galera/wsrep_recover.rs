@@ -34,6 +34,15 @@ pub fn parse_recovered_position(output: &str) -> Option<RecoveredPosition> {
     })
 }
 
+/// Returns the number of row changes that InnoDB last reported as still to be rolled back; `None` if it reported none.
+pub fn parse_rows_to_roll_back(output: &str) -> Option<u64> {
+    output.lines().rev().find_map(|line| {
+        let at_start = line.strip_suffix(" row operations to undo");
+        let later = line.strip_suffix(" rows").filter(|line| line.contains("To roll back: "));
+        at_start.or(later)?.rsplit(' ').next()?.parse().ok()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -43,6 +52,14 @@ mod tests {
     const UUID: &str = "746e46f3-8f76-11e7-9c1c-a220eabab4ba";
 
     // Covers: G5
+    #[test]
+    fn last_reported_size_of_the_rollback_is_parsed() {
+        let start =
+            "InnoDB: 1 transaction(s) which must be rolled back or cleaned up in total 300000 row operations to undo";
+        let later = format!("{start}\nInnoDB: To roll back: 1 transactions, 230207 rows\nInnoDB: 7 rows");
+        assert_eq!(["", start, &later].map(parse_rows_to_roll_back), [None, Some(300_000), Some(230_207)]);
+    }
+
     #[test]
     fn recovered_position_is_parsed_with_and_without_gtid() {
         for line in [

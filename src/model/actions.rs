@@ -462,6 +462,9 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
         ModelAction::Isolate(i) => {
             spend_fault(world);
             world.isolated_member = Some(i);
+            if world.partitions_are_partial {
+                world.split_into_single_members(i);
+            }
             world.on_network_change();
         }
         ModelAction::HealGaleraLinkOnly => {

@@ -255,6 +255,12 @@ impl SimWorld {
         alone
     }
 
+    /// Leaves each member of the component of `i` alone and without quorum, as a failed view change does.
+    pub fn split_into_single_members(&mut self, i: usize) {
+        let Some(group) = self.component_of(i).filter(|group| *group != 1 << i) else { return };
+        member_indices(group).for_each(|j| self.shrink_component(group, 1 << j, false));
+    }
+
     /// Splits the components that a partition divides, and merges those that are connected again.
     pub fn on_network_change(&mut self) {
         for i in 0..self.nodes.len() {

@@ -28,6 +28,7 @@ mod operator;
 mod promotion;
 mod proptests;
 mod regressions;
+mod stall_check;
 mod supervisor;
 mod tests;
 mod world;

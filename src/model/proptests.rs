@@ -97,7 +97,7 @@ proptest! {
             };
             let supervisor_view = own.clone().with(|o| {
                 (o.log_findings, o.listening_ports, o.write_stall, o.missing_tables, o.unsupported_tables, o.host, o.peer_ports, o.arbitrators) = Default::default();
-                (o.stall_damping_active, o.capacity, o.journal_stats) = Default::default();
+                (o.sst_failure, o.capacity, o.journal_stats) = Default::default();
             });
             let non_primary_decision = |own| decide_without_primary(&cluster, AutoRecovery::Provable, &cluster.members[n], own, &peers_except(&peers, n));
             let action = |own| Some(non_primary_decision(own)).filter(|decision| !matches!(decision, NonPrimaryDecision::Wait(_)));

@@ -210,6 +210,29 @@ fn properties_hold_with_two_faults() {
     assert_eq!(find_property_violations(SimWorld::healthy(3, 2, 1), OverridableRules::PRODUCTION), [""; 0]);
 }
 
+/// Returns a state in which no member has quorum, and Galera cannot reach mysql/0 although the agents can.
+fn world_with_cut_off_member(faults: u8) -> SimWorld {
+    world_after(SimWorld::healthy(3, faults, 1).with_partial_partitions(), &[ModelAction::Isolate(0)])
+}
+
+// Covers: H14
+#[test]
+fn majority_is_promoted_while_a_member_is_cut_off() {
+    let started = world_after(world_with_cut_off_member(0), &[ModelAction::DecideNonPrimary(1)]);
+    let steps = std::iter::successors(Some(started), |world| {
+        Some(world_after(world.clone(), &[ModelAction::StepCoordinator(0)]))
+    });
+    let promoting = steps.take(20).find(|world| world.nodes[1].is_being_promoted()).unwrap();
+    assert!(promoting.nodes.iter().all(|node| node.fence.is_some()));
+    assert_eq!(find_property_violations(world_with_cut_off_member(0), OverridableRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+#[ignore = "run by ci/test --extended"]
+fn properties_hold_with_a_fault_while_a_member_is_cut_off() {
+    assert_eq!(find_property_violations(world_with_cut_off_member(1), OverridableRules::PRODUCTION), [""; 0]);
+}
+
 // Covers: G9, H12, H13
 #[test]
 fn properties_hold_with_errand_and_one_fault() {

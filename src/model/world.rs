@@ -245,6 +245,8 @@ pub struct SimWorld {
     pub slow_transfers: bool,
     /// Whether a partition can heal for Galera before it heals for the agents.
     pub galera_may_heal_first: bool,
+    /// Whether a partition spares the agents, and costs every member its quorum, as a link that drops large packets does.
+    pub partitions_are_partial: bool,
     /// Whether two events can occur between two probes of a supervisor.
     pub back_to_back_faults: bool,
     /// Whether joint bootstrap is unavailable, as it is in a cluster with an arbitrator.
@@ -427,6 +429,7 @@ impl SimWorld {
             only_interruption_faults: false,
             slow_transfers: false,
             galera_may_heal_first: false,
+            partitions_are_partial: false,
             back_to_back_faults: false,
             joint_bootstrap_disabled: false,
             slow_failure_detection: false,
@@ -495,6 +498,10 @@ impl SimWorld {
         SimWorld { galera_may_heal_first: true, ..self }
     }
 
+    pub fn with_partial_partitions(self) -> SimWorld {
+        SimWorld { partitions_are_partial: true, ..self }
+    }
+
     pub fn with_back_to_back_faults(self) -> SimWorld {
         SimWorld { back_to_back_faults: true, ..self }
     }
@@ -528,11 +535,15 @@ impl SimWorld {
     }
 
     pub fn are_connected(&self, a: usize, b: usize) -> bool {
+        self.are_on_same_side(a, b) || self.partitions_are_partial
+    }
+
+    fn are_on_same_side(&self, a: usize, b: usize) -> bool {
         a == b || (self.isolated_member != Some(a) && self.isolated_member != Some(b))
     }
 
     pub fn has_galera_link(&self, a: usize, b: usize) -> bool {
-        self.are_connected(a, b) || self.galera_link_healed
+        self.are_on_same_side(a, b) || self.galera_link_healed
     }
 
     pub fn is_agent_reachable(&self, from: usize, target: usize) -> bool {

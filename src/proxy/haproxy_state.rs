@@ -9,6 +9,8 @@ use super::routing::WriterRoute;
 
 /// The HAProxy frontends that accept SQL clients.
 const CLIENT_FRONTENDS: [&str; 3] = ["mariadb", "inactive", "readers"];
+/// Connections beyond the limit that a frontend accepts in order to reject them. Must match `haproxy.cfg`.
+const REJECTION_SLOTS: u32 = 16;
 const WRITER_BACKEND: &str = "mariadb";
 const HOLD_SERVER: &str = "hold";
 
@@ -47,13 +49,13 @@ fn parse_statistics(statistics: &str) -> Vec<StatisticsRow<'_>> {
 }
 
 /// Returns the client frontends in the output of `show stat` that have reached their connection limit, so that new
-/// clients must wait.
+/// clients are rejected.
 pub fn parse_saturated_frontends(statistics: &str) -> Vec<String> {
     let rows = parse_statistics(statistics);
     let saturated = rows.iter().filter(|row| row.get("type") == Some("0")).filter_map(|row| {
         let name = row.get("pxname").filter(|name| CLIENT_FRONTENDS.contains(name))?;
         let number = |column| row.get(column)?.parse::<u32>().ok();
-        (number("scur")? >= number("slim")?).then(|| name.to_owned())
+        (number("scur")?.saturating_add(REJECTION_SLOTS) >= number("slim")?).then(|| name.to_owned())
     });
     saturated.collect()
 }
@@ -163,7 +165,7 @@ mod tests {
     fn frontend_at_session_limit_is_saturated() {
         let page = |connections: u32| {
             format!(
-                "# pxname,svname,scur,slim,status,sid,type,\nmariadb,FRONTEND,{connections},9,OPEN,0,0,\n\
+                "# pxname,svname,scur,slim,status,sid,type,\nmariadb,FRONTEND,{connections},25,OPEN,0,0,\n\
                  stats,FRONTEND,9,9,OPEN,0,0,\nmariadb,mysql-0,9,,UP,1,2,\n"
             )
         };

@@ -9,7 +9,7 @@ use anyhow::Result;
 use host::config::MemberConfig;
 use host::log;
 use host::processes::find_mariadbd;
-use host::state::writer_marker::WriterMarker;
+use host::state::server_marker::ServerMarker;
 use nix::sys::signal::Signal;
 
 /// Time that the agent gets to close the server. It usually takes a fraction of a second.
@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Waits until the agent has closed the server, and kills the server if it does not. A server starts closed.
 pub fn ensure_server_closed(config: &MemberConfig) -> Result<()> {
-    let (marker, started_at) = (WriterMarker::in_dir(&config.paths.run_dir), Instant::now());
+    let (marker, started_at) = (ServerMarker::writer(&config.paths.run_dir), Instant::now());
     while marker.is_set() {
         if started_at.elapsed() >= CLOSE_TIMEOUT {
             let killed =

@@ -141,7 +141,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: A disk is failing on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
-      description: A test write fails, hangs or takes over 2 seconds. One such disk can stall all writes.
+      description: The disk is full, or a test write fails, hangs or takes over 2 seconds.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraDiskFailing.md"
 
   - alert: GaleraPossibleDataLoss
@@ -152,6 +152,15 @@ groups:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} may be missing data
       description: A backup or a member has data that the rest of the cluster lacks. Do not delete any disk or backup.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraPossibleDataLoss.md"
+
+  - alert: GaleraMemberRemoved
+    expr: group by (deployment, cluster, member, cause) (mariadb_galera_recent_removal)
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} left because it blocked writes ({{ $labels.cause }})"
+      description: The other members continued without it. It returns when it can apply writes.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraMemberRemoved.md"
 
   - alert: GaleraMemberDown
     expr: |
@@ -253,7 +262,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: Disk space is low on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
-      description: The persistent or ephemeral disk is nearly full. A full disk can stall all writes.
+      description: The persistent or ephemeral disk is nearly full. A member with a full disk leaves the cluster. If it cannot, writes fail.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraDiskSpaceLow.md"
 
   - alert: GaleraTooManyConnections
@@ -267,7 +276,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is near its connection limit"
-      description: At the limit, new clients wait or are rejected. Find the client that holds the connections.
+      description: At the limit, new clients are rejected. Find the client that holds the connections.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraTooManyConnections.md"
 
   - alert: GaleraCertificateExpiring

@@ -108,12 +108,11 @@ paths:
                   write_stall:
                     type: object
                     nullable: true
-                    description: Write statements that are blocked although Galera reports the member as healthy
-                    required: [stalled_secs, blocked_statement, running_statement, lock_holders, lock_holders_confirmed, idle_lock_session_id]
-                  lock_wait: {type: object, nullable: true, description: "Like write_stall, for a table lock that has blocked writes for less than 30 s"}
+                    description: Why the member cannot apply writes, and whether it has left the cluster
+                    required: [stalled_secs, cause, removal]
+                  sst_failure: {type: object, nullable: true, required: [role, logged_at, error], description: "The member's last state transfer, if it failed"}
                   client_connections: {type: integer, nullable: true, description: "Number of client sessions, or null outside a primary component"}
                   writer: {type: object, nullable: true, description: "The status from GET /v1/writer, or null in a deployment without proxies"}
-                  stall_damping_active: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did so in the last 45 s"}
                   unsupported_tables:
                     type: object
                     nullable: true

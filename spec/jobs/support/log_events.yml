@@ -29,6 +29,8 @@ All programs:
   position_recovery.killed: Position recovery was killed by another process. The supervisor retries.
   post_sync.failed: The member became Synced, but a follow-up task, such as creating the seeded users, failed.
   seeded: The supervisor applied changes to the seeded databases and users.
+  rollback.interrupted: The rollback did not finish before the start, and continues in the running server.
+  rollback.started: The member rolls back a large uncommitted transaction before it joins.
   sql.open: "`mariadbd` has started to accept SQL connections."
   sst.aborted: This member aborted an SST that it was sending, because the transfer had stalled.
   sst.cleanup_failed: The PID files of an earlier SST could not be removed.
@@ -84,6 +86,9 @@ All programs:
   data.quarantine_planned: The data directory will be quarantined, because an SST could overwrite data that the cluster lacks.
   data.quarantined: The data directory was renamed and kept.
   data.restored: The data directory was replaced with a restored backup.
+  disk_reserve.allocated: The supervisor reserved space on the persistent disk.
+  disk_reserve.failed: The reserve could not be allocated or released.
+  disk_reserve.released: The persistent disk is full, so the supervisor freed its reserve.
   gra_log_cleanup.failed: Old `GRA_*.log` files could not be deleted.
 
 "Supervisor: stop":
@@ -129,8 +134,12 @@ Agent:
   schema.read_failed: The agent could not read the table definitions, which are needed to find unsupported tables.
   events.reconcile_failed: The agent could not check or change which scheduled events are enabled on this member. It retries every second.
   events.unrecorded: No member runs the scheduled event, and none knows whether it should run. Enable or disable it with `ALTER EVENT`.
-  session.kill_failed: The agent could not kill an idle session that is blocking the cluster.
-  session.killed: The agent killed an idle session whose table lock blocked the cluster.
+  stall.ended: A removed member can apply writes again, and reconnects.
+  stall.removed: This member left the cluster because it blocked writes.
+  stall.server_killed: The agent killed a blocked `mariadbd` that could not be cut off, or that stayed blocked afterwards.
+  stall.step_failed: The agent could not measure, unblock or reconnect the server.
+  writer.resumed: The writer accepts application writes again.
+  writer.suspended: The writer refuses application writes, because a member with a full disk cannot leave.
   writer.closed: This member is no longer the writer.
   writer.killed: "`mariadbd` was killed, because it had lost quorum and its agent did not make it read-only. This event is in `mariadb.err.log`."
   writer.opened: This member became the writer.
@@ -138,7 +147,7 @@ Agent:
 
 Proxy:
   proxy.adopted: The proxy took over an HAProxy that was already running.
-  proxy.full: A port reached its connection limit. New clients wait.
+  proxy.full: A port reached its connection limit. New clients are rejected.
   proxy.full_cleared: A port is below its connection limit again.
   proxy.haproxy_exited: HAProxy exited unexpectedly. monit restarts the proxy.
   proxy.killed: HAProxy did not stop in time and was killed.

@@ -101,6 +101,9 @@ metrics! {
         "Seqno of the last transaction committed on this member.";
     POSITION_KNOWN = gauge "mariadb_galera_position_known" []
         "1 if this member's Galera position is known or the member has no data, otherwise 0.";
+    RECENT_REMOVAL = gauge "mariadb_galera_recent_removal" [cause]
+        "Exported while the member has left the cluster because it blocked writes, and for ten minutes afterwards. The \
+         value is always 1.";
     POSITION_AGE_SECONDS = gauge "mariadb_galera_position_age_seconds" []
         "Seconds since the agent last saw this member's Galera position change.";
     EXPECTED_MEMBERS = gauge "mariadb_galera_expected_members" []
@@ -130,7 +133,8 @@ metrics! {
     DISK_SYNC_SECONDS = gauge "mariadb_galera_disk_sync_seconds" []
         "Duration of a small test write and fsync on the persistent disk, in seconds.";
     DISK_FAULT = gauge "mariadb_galera_disk_fault" []
-        "1 if a test write hangs or fails in the data, temporary or log directory, otherwise 0.";
+        "1 if the persistent disk is full, or a test write hangs or fails in the data, temporary or log directory, \
+         otherwise 0.";
     CERTIFICATE_REMAINING_SECONDS = gauge "mariadb_galera_certificate_remaining_seconds" []
         "Number of seconds until the first of this member's TLS certificates expires. The value is rounded down to \
          whole days, and is negative once a certificate has expired.";

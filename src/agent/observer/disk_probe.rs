@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use protocol::rules::stall::tracker::DISK_HANG_TIMEOUT;
+
 /// Checks that a directory is writable by periodically writing a small file. The write runs on a background thread,
 /// which can safely hang with the disk.
 ///
@@ -56,10 +58,8 @@ impl DiskWriteProbe {
             state.write_started_at = spawned.is_ok().then(Instant::now);
         }
         let stale = state.last_success.is_some_and(|(at, _)| at.elapsed() > 3 * DiskWriteProbe::PROBE_INTERVAL);
-        let hung_for = state
-            .write_started_at
-            .map(|since| since.elapsed())
-            .filter(|elapsed| *elapsed > 2 * DiskWriteProbe::PROBE_INTERVAL);
+        let hung_for =
+            state.write_started_at.map(|since| since.elapsed()).filter(|elapsed| *elapsed > DISK_HANG_TIMEOUT);
         let fault = hung_for.map(|elapsed| format!("a test write has been hanging for {} s", elapsed.as_secs()));
         let error = fault.or_else(|| state.last_error.clone()).map(|message| format!("{}: {message}", dir.display()));
         state.failing_since = error.as_ref().map(|_| state.failing_since.unwrap_or_else(Instant::now));

@@ -7,12 +7,11 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use host::config::MemberConfig;
-use host::files::disk_usage::{BINLOG_PREFIX, readable_entries};
+use host::files::disk_usage::{BINLOG_PREFIX, BLOCK_BYTES, GCACHE_PAGE_PREFIX, readable_entries};
 use host::mariadbd::datadir::DataDir;
 use nix::sys::statvfs::statvfs;
 use protocol::types::disk_usage::DiskUsage;
 
-const GCACHE_PAGE_PREFIX: &str = "gcache.page.";
 /// The `backup` job's default directory, relative to the persistent disk.
 const BACKUP_DIR: &str = "backups";
 const SCAN_INTERVAL: Duration = Duration::from_secs(10);
@@ -65,8 +64,6 @@ fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>) -> DiskUsage {
 
 /// Returns the space allocated for a file or a directory tree. Does not follow symlinks.
 fn allocated_bytes(entry: &DirEntry) -> u64 {
-    /// Size in bytes of the blocks that `st_blocks` counts.
-    const BLOCK_BYTES: u64 = 512;
     match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => readable_entries(&entry.path()).map(|e| allocated_bytes(&e)).sum(),
         Ok(metadata) => metadata.blocks() * BLOCK_BYTES,

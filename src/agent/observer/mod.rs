@@ -2,7 +2,7 @@
 //! and every probe has a timeout.
 
 pub mod detected_events;
-mod disk_probe;
+pub(crate) mod disk_probe;
 mod disk_usage_monitor;
 pub mod global_status;
 mod journal_monitor;
@@ -13,18 +13,18 @@ mod status_monitor;
 mod supervisor_poller;
 pub mod table_monitor;
 pub mod write_rate;
-mod write_stalls;
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use galera::log_markers::{LogMarker, log_markers_of_last_run, tables_with_missing_tablespace};
+use galera::sst_log::{SstFailure, last_sst_failure};
 use galera::timestamp::Timestamp;
-use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::clock;
 use host::config::{ConfigError, MemberConfig};
 use host::files::disk_usage::observe_disk_space;
+use host::files::read_tail;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::{error_log_size_bytes, read_error_log_from};
 use host::net::ports;
@@ -35,7 +35,7 @@ use host::state::journal::Journal;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::Member;
 use protocol::types::crash_stats::CrashStats;
-use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe, WriteStall};
+use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe};
 
 use self::disk_probe::DiskWriteProbe;
 use self::disk_usage_monitor::DiskUsageMonitor;
@@ -45,13 +45,12 @@ use self::port_probe::PeerPortProber;
 use self::status_monitor::StatusMonitor;
 use self::supervisor_poller::SupervisorPoller;
 use self::table_monitor::TableMonitor;
-use self::write_stalls::{
-    STALL_THRESHOLD, WriteStallContext, WriteStallDetector, count_client_sessions, query_metadata_locks,
-};
 
 /// Galera's default port for incremental state transfers.
 const IST_PORT: u16 = 4568;
 const SST_PORT: u16 = 4444;
+/// Time for which a failed SST is reported. A donor that is avoided gets no chance to succeed.
+const SST_FAILURE_PERIOD: Duration = Duration::from_secs(30 * 60);
 const ARBITRATOR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Findings from the tail of the MariaDB error log.
@@ -59,21 +58,8 @@ const ARBITRATOR_TIMEOUT: Duration = Duration::from_secs(1);
 struct ErrorLogScan {
     findings: Vec<LogMarker>,
     missing_tables: Vec<String>,
-}
-
-/// Result and time of the last write stall check.
-#[derive(Debug, Default)]
-struct WriteStallCache {
-    checked_at: Option<Instant>,
-    detector: WriteStallDetector,
-    last: SessionSummary,
-}
-
-/// The write stall, if any, and the number of client connections, as found in the process list.
-#[derive(Debug, Clone, Default)]
-struct SessionSummary {
-    stall: Option<WriteStall>,
-    client_connections: Option<u64>,
+    /// With the time at which it was first seen.
+    sst_failure: Option<(SstFailure, Instant)>,
 }
 
 /// Collects observations of the local member for the agent. Holds the state that spans observations, such as a disk
@@ -85,13 +71,13 @@ pub struct MemberObserver {
     sql: SqlProberWithFallbackConnection,
     port_prober: Arc<PeerPortProber>,
     supervisor_poller: Arc<SupervisorPoller>,
-    store_probe: Arc<DiskWriteProbe>,
+    pub(crate) store_probe: Arc<DiskWriteProbe>,
     tmp_probe: Arc<DiskWriteProbe>,
     log_probe: Arc<DiskWriteProbe>,
     /// Size of the error log in bytes at the last scan, and that scan's result.
     log_scan: Mutex<(u64, ErrorLogScan)>,
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
-    write_stalls: Mutex<WriteStallCache>,
+    client_count: Mutex<Option<(Instant, Option<u64>)>>,
     status_monitor: Mutex<StatusMonitor>,
     disk_usage_monitor: Mutex<DiskUsageMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
@@ -116,7 +102,7 @@ impl MemberObserver {
             log_probe: Arc::default(),
             log_scan: Mutex::default(),
             ports: Mutex::default(),
-            write_stalls: Mutex::default(),
+            client_count: Mutex::default(),
             status_monitor: Mutex::default(),
             disk_usage_monitor: Mutex::default(),
             journal_monitor: Mutex::default(),
@@ -146,12 +132,9 @@ impl MemberObserver {
             observation.missing_tables =
                 scan.missing_tables.into_iter().filter(|table| datadir.is_tablespace_missing(table)).collect();
             observation.missing_tables.extend(datadir.tables_missing_from_sst());
-            let sessions = self.check_sessions(&observation).unwrap_or_default();
-            observation.client_connections = sessions.client_connections;
-            match sessions.stall {
-                Some(stall) if stall.stalled_secs >= STALL_THRESHOLD.as_secs() => observation.write_stall = Some(stall),
-                early => observation.lock_wait = early.filter(|stall| stall.running_statement.is_none()),
-            }
+            observation.sst_failure =
+                scan.sst_failure.filter(|(_, at)| at.elapsed() < SST_FAILURE_PERIOD).map(|(failure, _)| failure);
+            observation.client_connections = self.count_clients(&observation);
             if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.status_monitor.lock()) {
                 observation.capacity = monitor.poll(&self.sql, server, started_at.elapsed());
             }
@@ -201,51 +184,35 @@ impl MemberObserver {
         let Ok(mut cached) = self.log_scan.lock() else { return ErrorLogScan::default() };
         if cached.0 != length {
             let text = read_error_log_from(&self.config, length.saturating_sub(MAX_SCAN_BYTES));
+            let read_tool_log =
+                |name: &str| read_tail(&self.config.mariadb.data_dir.join(name), 0, MAX_SCAN_BYTES).unwrap_or_default();
+            let sst_failure = last_sst_failure(&text, read_tool_log).map(|failure| {
+                let known = cached.1.sst_failure.take().filter(|(known, _)| known.logged_at == failure.logged_at);
+                known.unwrap_or((failure, Instant::now()))
+            });
             *cached = (
                 length,
                 ErrorLogScan {
                     findings: log_markers_of_last_run(&text),
                     missing_tables: tables_with_missing_tablespace(&text),
+                    sst_failure,
                 },
             );
         }
         cached.1.clone()
     }
 
-    /// Counts clients and checks for stalled writes, at most every 5 s and only in a primary component.
-    fn check_sessions(&self, observation: &Observation) -> Option<SessionSummary> {
-        const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-        let mut cached = self.write_stalls.lock().ok()?;
-        // If another, slow member has paused the cluster with flow control, moving clients gains nothing, and they
-        // could end up on the slow member. A deadlock must be found even if another member requested the pause first.
-        let may_be_deadlocked = observation.has_logged_applier_conflict();
-        let waits_for_others =
-            |w: &WsrepStatus| w.flow_control_active && !w.flow_control_requested && !may_be_deadlocked;
-        if !observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && !waits_for_others(w)) {
-            *cached = WriteStallCache::default();
-            return None;
-        }
-        if cached.checked_at.is_none_or(|at| at.elapsed() >= STALL_CHECK_INTERVAL) {
-            cached.checked_at = Some(Instant::now());
-            let server = &self.config.mariadb;
-            // If the query fails, keep the previous result.
-            if let Ok(sessions) = self.sql.list_sessions(&server.socket, &server.admin_user) {
-                let flow_control_requested =
-                    observation.wsrep.as_ref().is_some_and(|w| w.is_synced() && w.flow_control_requested);
-                let server_state = WriteStallContext {
-                    ddl_in_progress: observation.disk.is_ddl_in_progress(),
-                    flow_control_requested,
-                    admin_user: &server.admin_user,
-                };
-                let locks =
-                    || self.sql.run_query(&server.socket, &server.admin_user, query_metadata_locks).unwrap_or_default();
-                cached.last = SessionSummary {
-                    stall: cached.detector.detect_stall(&sessions, server_state, locks, Instant::now()),
-                    client_connections: Some(count_client_sessions(&sessions, &server.admin_user)),
-                };
-            }
-        }
-        Some(cached.last.clone())
+    /// Counts the client sessions, at most every 5 s and only in a primary component.
+    fn count_clients(&self, observation: &Observation) -> Option<u64> {
+        const COUNT_INTERVAL: Duration = Duration::from_secs(5);
+        observation.wsrep.as_ref().filter(|wsrep| wsrep.is_primary())?;
+        let (mut cached, server) = (self.client_count.lock().ok()?, &self.config.mariadb);
+        let count = || {
+            let sessions = self.sql.list_sessions(&server.socket, &server.admin_user).ok()?;
+            sessions.iter().filter(|session| session.is_client(&server.admin_user)).count().try_into().ok()
+        };
+        cached.take_if(|(at, _)| at.elapsed() >= COUNT_INTERVAL);
+        cached.get_or_insert_with(|| (Instant::now(), count())).1
     }
 
     /// Returns `mariadbd` crash statistics. Only the journal's tail is read, so the total is accumulated here to keep
@@ -280,6 +247,7 @@ impl MemberObserver {
         HostStatus {
             free_bytes: space.free_bytes,
             total_bytes: space.total_bytes,
+            needs_reserve: space.needs_reserve,
             disk_usage,
             free_inodes: space.free_inodes,
             write_latency_ms: store.write_latency_ms,

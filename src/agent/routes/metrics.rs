@@ -40,6 +40,9 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
     // Written even without an observation: the alert rules use these series to tell that the agent is scraped.
     writer.write(catalog::OBSERVED, snapshot.is_some());
     write_health_metrics(&mut writer, &agent.health());
+    if let Some(cause) = agent.stall.borrow().recent_removal() {
+        writer.write_labeled(catalog::RECENT_REMOVAL, &[cause.code()], 1);
+    }
     write_process_metrics(&mut writer);
     write_consistency_metrics(&mut writer, &agent.consistency.record());
     if let Some(snapshot) = snapshot {
@@ -182,7 +185,7 @@ fn write_host_metrics(writer: &mut MetricsWriter, host: &HostStatus) {
         writer.write(catalog::DISK_SYNC_SECONDS, milliseconds as f64 / 1000.0);
     }
     let errors = [&host.datadir_write_error, &host.tmpdir_write_error, &host.logdir_write_error];
-    writer.write(catalog::DISK_FAULT, errors.iter().any(|error| error.is_some()));
+    writer.write(catalog::DISK_FAULT, errors.iter().any(|error| error.is_some()) || host.is_disk_full());
     if let Some(certificate) = &host.next_expiring_certificate {
         writer.write(catalog::CERTIFICATE_REMAINING_SECONDS, certificate.days_left as f64 * SECS_PER_DAY);
     }

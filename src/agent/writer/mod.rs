@@ -2,7 +2,7 @@
 //! member is open.
 
 pub(crate) mod requests;
-mod server_gate;
+pub(crate) mod server_gate;
 mod session_grace;
 
 use std::sync::Arc;
@@ -14,11 +14,10 @@ use galera::wsrep::WsrepLocalState;
 use host::agent_api::client::{AgentClient, block_on};
 use host::agent_api::routes::{self, AcceptedResponse, WriterStatusResponse};
 use host::config::MemberConfig;
-use host::log;
-use host::state::journal::Journal;
-use host::state::writer_marker::WriterMarker;
+use host::state::server_marker::ServerMarker;
+use host::{log, sql};
 use protocol::rules::data_rank::data_rank;
-use protocol::rules::health::{HealthState, MemberHealth};
+use protocol::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
 use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use protocol::types::cluster_topology::Member;
 use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
@@ -39,8 +38,6 @@ const PEER_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time for which the writer must fail its health check before it hands over.
 const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
-/// The same, if only new logins fail. Under load they time out, and a handover would cause the next burst of logins.
-const SLOW_LOGIN_DELAY: Duration = Duration::from_secs(60);
 
 /// The rest of the agent's view of the writer thread.
 #[derive(Debug)]
@@ -80,7 +77,7 @@ pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::i
     if !config.single_writer && !config.event_scheduler {
         return Ok(());
     }
-    let marker = WriterMarker::in_dir(&config.paths.run_dir);
+    let marker = ServerMarker::writer(&config.paths.run_dir);
     let phase = if marker.is_set() { WriterPhase::Open } else { WriterPhase::Closed };
     let election = WriterElection {
         agent: Arc::clone(agent),
@@ -102,7 +99,7 @@ struct WriterElection {
     client: AgentClient,
     publish: watch::Sender<Option<WriterStatus>>,
     status: WriterStatus,
-    marker: WriterMarker,
+    marker: ServerMarker,
     /// The grace period of the handover in progress.
     grace: Option<SessionGrace>,
     vacant_since: Option<Instant>,
@@ -119,7 +116,7 @@ impl WriterElection {
             self.publish_status();
             if let Some(reason) = failure.as_ref().filter(|_| failure != last_failure) {
                 let reason = reason.clone();
-                self.report(move |_| log::warn("writer.step_failed", &[("reason", &reason)]));
+                self.agent.report(move |_| log::warn("writer.step_failed", &[("reason", &reason)]));
             }
             let is_fast = failure.is_none() && Instant::now() < self.polls_fast_until;
             last_failure = failure;
@@ -167,7 +164,9 @@ impl WriterElection {
     }
 
     fn poll_server(&mut self, gate: &mut ServerGate) -> Result<()> {
-        let (is_server_open, view) = (gate.is_open()?, gate.read_view()?);
+        // A removed server may be too blocked to apply its loss of quorum.
+        let is_removed = self.agent.stall.borrow().is_removed();
+        let (is_server_open, view) = (gate.is_open()?, if is_removed { None } else { gate.read_view()? });
         let (agent, has_marker) = (Arc::clone(&self.agent), self.marker.is_set());
         let (health, request) = (agent.health(), agent.writer.requests.drain_request());
         self.set_view(view.as_ref());
@@ -199,7 +198,7 @@ impl WriterElection {
         let closing_reason = match &action {
             WriterAction::StayOpen => {
                 (self.status.phase, self.status.successor) = (WriterPhase::Open, None);
-                return gate.set_event_scheduler(true);
+                return self.stay_open(gate);
             }
             WriterAction::StayClosed => {
                 self.on_closed("mariadbd was restarted");
@@ -219,6 +218,20 @@ impl WriterElection {
             WriterAction::Claim { .. } => String::new(),
         };
         action.steps().iter().try_for_each(|step| self.run_step(*step, gate, view.as_ref(), &closing_reason))
+    }
+
+    fn stay_open(&self, gate: &mut ServerGate) -> Result<()> {
+        let must_suspend = self.config().single_writer && self.agent.must_suspend_writes();
+        match (gate.is_suspended(), must_suspend) {
+            (false, false) => gate.set_event_scheduler(true),
+            // A schema change blocks writes anyway, and cannot be killed.
+            (false, true) if self.agent.latest_snapshot().is_some_and(|s| s.observation.disk.is_ddl_in_progress()) => {
+                Ok(())
+            }
+            (false, true) => gate.suspend().inspect(|()| self.agent.report(|_| log::error("writer.suspended", &[]))),
+            (true, true) => Ok(()),
+            (true, false) => gate.open().inspect(|()| self.agent.report(|_| log::info("writer.resumed", &[]))),
+        }
     }
 
     fn run_step(
@@ -253,7 +266,7 @@ impl WriterElection {
                 self.set_phase(WriterPhase::Open);
                 let (term, record) = (claimed_view()?.term() + 1, claimed_view()?.record.clone());
                 let previous = record.map_or("none".into(), |record| record.holder.name);
-                self.report(move |journal| {
+                self.agent.report(move |journal| {
                     log::info("writer.opened", &[("term", &term), ("previous", &previous)]);
                     journal.record_event("writer.opened", json!({"term": term, "previous": previous}));
                 });
@@ -296,7 +309,7 @@ impl WriterElection {
             // The peers have slowed down again if the closing took long.
             self.announce_handover();
             let (reason, successor) = (reason.to_owned(), self.status.successor.clone().unwrap_or("none".into()));
-            self.report(move |journal| {
+            self.agent.report(move |journal| {
                 log::info("writer.closed", &[("reason", &reason), ("successor", &successor)]);
                 journal.record_event("writer.closed", json!({"reason": reason, "successor": successor}));
             });
@@ -339,7 +352,8 @@ impl WriterElection {
     fn handover_reason(&mut self, health: &MemberHealth, is_draining: bool) -> Option<HandoverReason> {
         self.unhealthy_since = (!health.healthy).then(|| self.unhealthy_since.unwrap_or_else(Instant::now));
         let is_slow = matches!(health.state, HealthState::Unresponsive | HealthState::Unreachable);
-        let delay = if is_slow { SLOW_LOGIN_DELAY } else { UNHEALTHY_DELAY };
+        let refuses_logins = sql::time_since_last_login().is_some_and(|waited| waited >= LOGIN_TIMEOUT);
+        let delay = if is_slow && !refuses_logins { LOGIN_TIMEOUT } else { UNHEALTHY_DELAY };
         if health.state == HealthState::Stopping {
             Some(HandoverReason::Stopping)
         } else if is_draining {
@@ -393,11 +407,5 @@ impl WriterElection {
             let announce = move || drop(client.post::<_, AcceptedResponse>(&peer, routes::WRITER_CLOSING, &()));
             let _ = std::thread::Builder::new().name("announce".into()).spawn(announce);
         }
-    }
-
-    /// Logs and journals an event on another thread, because a hung disk must not keep the server open.
-    fn report(&self, record: impl FnOnce(Journal) + Send + 'static) {
-        let journal = Journal::for_agent(&self.config().paths.state_dir);
-        let _ = std::thread::Builder::new().name("writer-event".into()).spawn(move || record(journal));
     }
 }

@@ -53,12 +53,14 @@ const TOTAL_ORDER_STATEMENT: &str = r"(?isx) ^ (?> \s | /\*M?!\d* | /\*.*?\*/ | 
 ///
 /// With `single_writer`, a closed server has `read_only` set. Otherwise the role only decides where scheduled events
 /// run, and a closed server has its event scheduler off.
-pub(super) struct ServerGate {
+pub(crate) struct ServerGate {
     connection: Conn,
     process: ProcessId,
     single_writer: bool,
     manages_events: bool,
     is_scheduler_on: bool,
+    /// Whether the server is read-only although it counts as open.
+    is_suspended: bool,
     /// When the record table was last read; `None` if it never was.
     record_read_at: Option<Instant>,
     is_broken: bool,
@@ -66,7 +68,7 @@ pub(super) struct ServerGate {
 
 impl ServerGate {
     /// Returns `None` if the server does not accept connections yet.
-    pub(super) fn connect(config: &MemberConfig) -> Result<Option<ServerGate>> {
+    pub(crate) fn connect(config: &MemberConfig) -> Result<Option<ServerGate>> {
         let server = &config.mariadb;
         let connection = match sql::connect_long_lived(&server.socket, &server.admin_user, STATEMENT_TIMEOUT) {
             Err(error) if matches!(sql::classify_error(&error), SqlProbe::Closed { .. }) => return Ok(None),
@@ -80,6 +82,7 @@ impl ServerGate {
             single_writer: config.single_writer,
             manages_events: config.event_scheduler,
             is_scheduler_on: false,
+            is_suspended: false,
             record_read_at: None,
             is_broken: false,
         };
@@ -116,7 +119,8 @@ impl ServerGate {
         let row = self.query::<(bool, bool)>("SELECT @@global.read_only, @@global.event_scheduler = 'ON'")?.pop();
         let (is_read_only, is_scheduler_on) = row.context("the server returned no variables")?;
         self.is_scheduler_on = is_scheduler_on;
-        Ok(if self.single_writer { !is_read_only } else { is_scheduler_on })
+        self.is_suspended &= is_read_only;
+        Ok(if self.single_writer { !is_read_only || self.is_suspended } else { is_scheduler_on })
     }
 
     /// Reads the record as far as this server has applied it, and creates its table if that is missing. Returns `None`
@@ -197,12 +201,37 @@ impl ServerGate {
     /// Ends the application sessions and scheduled events, and makes the server refuse writes. Without `single_writer`,
     /// only turns the scheduler off.
     pub(super) fn close(&mut self) -> Result<()> {
-        // With `wsrep_on`, KILL fails without quorum, and setting `read_only` desyncs the member.
+        self.is_suspended = false;
+        self.without_wsrep(ServerGate::close_locally)
+    }
+
+    /// With `wsrep_on`, KILL fails without quorum, and setting `read_only` desyncs the member.
+    fn without_wsrep(&mut self, run: impl FnOnce(&mut ServerGate) -> Result<()>) -> Result<()> {
         self.execute("SET SESSION wsrep_on = OFF")?;
-        let result = self.close_locally();
+        let result = run(self);
         let restored = self.execute("SET SESSION wsrep_on = DEFAULT");
         self.is_broken |= restored.is_err();
         result
+    }
+
+    /// Makes the writer refuse writes until [`Self::open`]. It keeps its role, so that clients can still read.
+    pub(super) fn suspend(&mut self) -> Result<()> {
+        self.set_event_scheduler(false)?;
+        // A long statement blocks `read_only`, and may be what fills the disk.
+        self.without_wsrep(|gate| gate.execute("SET GLOBAL read_only = ON").or_else(|_| gate.close_locally()))?;
+        self.is_suspended = true;
+        Ok(())
+    }
+
+    pub(super) fn is_suspended(&self) -> bool {
+        self.is_suspended
+    }
+
+    /// Ends the sessions that may hold the lock which blocks a removed server. That includes the administrator's, except
+    /// for those with which the release polls the server.
+    pub(crate) fn release_locks(mut self) -> Result<()> {
+        let holders = format!("{} OR ({IS_ADMINISTRATOR} AND TIME >= 5)", affected_sessions());
+        self.without_wsrep(|gate| gate.end_sessions(&holders))
     }
 
     fn close_locally(&mut self) -> Result<()> {

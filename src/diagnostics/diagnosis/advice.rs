@@ -17,7 +17,8 @@ use protocol::shell_commands::{
 };
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
-use protocol::types::observation::{Observation, WriteStall};
+use protocol::types::observation::Observation;
+use protocol::types::stall::{Removal, StallCause, WriteStall};
 use terminal::wrap_after_prefix;
 
 use super::cluster_snapshot::ClusterSnapshot;
@@ -177,8 +178,8 @@ pub enum AutomaticAction {
     FinishJoin,
     /// The agents keep trying to elect a writer.
     ElectWriter,
-    /// These members lose their clients, because their writes are blocked and their health check fails.
-    DivertClients(Vec<String>),
+    /// A member that blocks the others leaves, and returns when it can apply writes.
+    RemoveStalledMember,
     /// A recovery is already running and continues.
     RecoveryInProgress(BootstrapWaitReason),
     /// The member named in the proof is bootstrapped, and the others join it.
@@ -209,7 +210,9 @@ impl AutomaticAction {
             AutomaticAction::Nothing => return None,
             AutomaticAction::NothingUntilJobsStart => "nothing until the jobs are started".into(),
             AutomaticAction::ResumeWithDiskSpace => "writes resume within a minute after space is freed".into(),
-            AutomaticAction::RejoinWithDiskSpace => "a stopped member tries to rejoin once its disk has space".into(),
+            AutomaticAction::RejoinWithDiskSpace => {
+                "a member that has left rejoins once its disk is writable and has space".into()
+            }
             AutomaticAction::KeepWriter(writer) => format!(
                 "nothing is repaired automatically, and the writer{} is not moved; `galera-ctl switchover` moves it",
                 writer.as_ref().map_or(String::new(), |name| format!(" ({name})"))
@@ -218,11 +221,9 @@ impl AutomaticAction {
                 "a healthy member becomes the writer once the old writer has closed and the member has caught up".into()
             }
             AutomaticAction::FinishJoin => "the join continues, and needs no operator".into(),
-            AutomaticAction::DivertClients(names) => format!(
-                "once writes have been blocked for 30 s, the clients of {} move to another member. That also releases \
-                 any lock that their sessions hold",
-                format_names(names)
-            ),
+            AutomaticAction::RemoveStalledMember => "a member that blocks the others leaves the cluster if they can \
+                continue without it, and returns when it can apply writes"
+                .into(),
             AutomaticAction::RecoveryInProgress(action @ BootstrapWaitReason::MembersBusy(_)) => {
                 format!("the members re-evaluate when this finishes: {action}")
             }
@@ -322,11 +323,8 @@ pub enum OperatorStep {
     StartAllJobs,
     /// Find out which agent keeps the writer role from moving.
     CheckWriterElection,
-    /// Kill the sessions whose locks block writes on a member. The IDs are empty if the holder is not known for certain.
-    EndLockHolders {
-        member: String,
-        session_ids: Vec<u64>,
-    },
+    /// Kill the session whose lock blocks writes on this member, which cannot leave.
+    EndLockHolder(String),
     /// Run the bootstrap errand. Holds the member that it would bootstrap, which is reachable and so can run it.
     RunBootstrapErrand(String),
     FreeDiskSpace(DiskSpaceRemedy),
@@ -384,10 +382,8 @@ impl OperatorStep {
             OperatorStep::StartInstances(names) => {
                 names.iter().flat_map(|name| anywhere(&format!("bosh start {name}"))).collect()
             }
-            OperatorStep::EndLockHolders { member, session_ids } => {
-                let kills: Vec<String> = session_ids.iter().map(|id| format!("KILL {id}")).collect();
-                let statement = if kills.is_empty() { "SHOW PROCESSLIST".to_owned() } else { kills.join("; ") };
-                on_each(std::slice::from_ref(member), &format!("{SQL_CLIENT_COMMAND} -e '{statement}'"))
+            OperatorStep::EndLockHolder(member) => {
+                on_each(std::slice::from_ref(member), &format!("{SQL_CLIENT_COMMAND} -e 'SHOW PROCESSLIST'"))
             }
             OperatorStep::EndDeadlock(step) => vec![step.shell_command()],
             OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
@@ -467,11 +463,8 @@ impl fmt::Display for OperatorStep {
                 format_names(members)
             ),
             OperatorStep::StartInstances(members) => write!(f, "start the stopped jobs of {}", format_names(members)),
-            OperatorStep::EndLockHolders { member, session_ids } if session_ids.is_empty() => {
+            OperatorStep::EndLockHolder(member) => {
                 write!(f, "on {member}, find the session that holds the lock, then end it with KILL")
-            }
-            OperatorStep::EndLockHolders { member, .. } => {
-                write!(f, "on {member}, end the session that holds the lock")
             }
             OperatorStep::CheckWriterElection => f.write_str(
                 "look for writer.step_failed in galera-agent.log on each member. Start an agent that is down. If the old \
@@ -638,18 +631,16 @@ fn steps_for_member(member: &MemberDiagnosis, observation: Option<&Observation>)
         MemberFinding::AgentUnreachableNoPeerToAsk => {
             OperatorStep::FixMembers { names, code: MemberCode::MemberLost, unsupervised }
         }
-        MemberFinding::WritesStalled(stall) if stall.running_statement.is_none() => {
-            OperatorStep::EndLockHolders { member: member.name.clone(), session_ids: confirmed_lock_holder_ids(stall) }
-        }
+        MemberFinding::WritesStalled(WriteStall {
+            cause: StallCause::Lock(_) | StallCause::GlobalReadLock,
+            removal: Removal::Refused(_),
+            ..
+        }) => OperatorStep::EndLockHolder(member.name.clone()),
+        MemberFinding::WritesStalled(WriteStall {
+            cause: StallCause::Unknown, removal: Removal::Refused(_), ..
+        }) => OperatorStep::DefaultForCode(ClusterCode::PrimaryWritesStalled),
         _ => OperatorStep::FixMembers { names, code: member.code, unsupervised },
     }]
-}
-
-/// Returns the session IDs with which the descriptions of confirmed lock holders start. A guess is never offered to
-/// `KILL`.
-fn confirmed_lock_holder_ids(stall: &WriteStall) -> Vec<u64> {
-    let confirmed = stall.lock_holders.iter().filter(|_| stall.lock_holders_confirmed);
-    confirmed.filter_map(|holder| holder.split(' ').next()?.parse().ok()).collect()
 }
 
 /// Puts [`OperatorStep::FixAgentSettings`] first for the members whose agents return invalid responses. Their VMs and
@@ -833,8 +824,8 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         ),
         ClusterCode::AllNonPrimaryPartitioned => (
             "Galera merges the members once the network is back",
-            "repair the network between the members, port 4567",
-            "Do not bootstrap: the partitions would diverge permanently",
+            "repair the network between the members: port 4567, and the MTU if that port is open",
+            "Bootstrap only with galera-ctl: with pc.bootstrap, the partitions could diverge permanently",
         ),
         ClusterCode::NoRecoverablePosition => (
             "",
@@ -875,8 +866,7 @@ fn member_advice(code: MemberCode) -> &'static str {
              persistent disk"
         }
         MemberCode::IdentityMismatch => "check DNS and the member addresses",
-        MemberCode::DiskFull => "free or enlarge its disk",
-        MemberCode::WritesStalled => "wait for the running statement to finish",
+        MemberCode::DiskFull => "check `df` and `dmesg`: free space, or repair the storage",
         MemberCode::TableMissing => "replace its data by SST from a member that has the table. Run as root on its VM",
         MemberCode::MemberDown => "/var/vcap/sys/log/mariadb/galera-start.log on its VM shows what it is waiting for",
         MemberCode::MemberCrashLoop => {
@@ -896,6 +886,7 @@ fn member_advice(code: MemberCode) -> &'static str {
         MemberCode::Starting
         | MemberCode::Joining
         | MemberCode::SstReceiving
+        | MemberCode::WritesStalled
         | MemberCode::Donor
         | MemberCode::Leaving
         | MemberCode::Fenced
@@ -907,7 +898,7 @@ fn member_advice(code: MemberCode) -> &'static str {
         }
         MemberCode::ClusterNameMismatch => "check that its cluster_name matches the deployment's",
         MemberCode::TlsFailure => "check its certificates, those of its peers, and the CAs that each side trusts",
-        MemberCode::SstStuck => "read mariadb.err.log on this member and on the donor",
+        MemberCode::SstStuck => "read its mariadb.err.log, and mariabackup.*.log in its data directory",
         MemberCode::DonorStuck => {
             "wait: galera-start aborts a stalled transfer, and restarts mariadbd if the transfer has already ended"
         }

@@ -1,4 +1,5 @@
-//! Diagnoses deadlocked Galera appliers, and lists the steps that end the deadlock.
+//! Diagnoses deadlocked Galera appliers on members that cannot leave automatically, and
+//! lists the steps that end the deadlock.
 //!
 //! A deadlocked `mariadbd` has to be killed, and a killed member does not give up its vote. One member that still applies
 //! write-sets therefore first gets enough weight to keep quorum alone. That member has received every commit, because
@@ -24,7 +25,7 @@ fn conflict_line(observation: &Observation) -> Option<&str> {
 pub(super) fn check_applier_deadlock(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.primary_component()?;
     let deadlocked: Vec<_> = snapshot.primary_members().filter_map(|(o, _)| Some((o, o.applier_deadlock()?))).collect();
-    let statement = deadlocked.first()?.1.blocked_statement.clone();
+    let statement = deadlocked.first()?.1.cause.to_string();
     let members: Vec<String> = deadlocked.iter().map(|(o, _)| o.member.name.clone()).collect();
     let evidence = deadlocked
         .iter()

@@ -127,6 +127,7 @@ pub enum NoAgentReachableCause {
 pub enum WriteStallCause {
     /// Writes are blocked on every Synced member.
     BlockedOnAllMembers(Vec<String>),
+    WriterBlocked(String),
     /// The persistent disk of the listed members is full or not writable.
     DiskFull(Vec<String>),
     /// The listed members have paused replication through flow control.
@@ -143,8 +144,9 @@ impl fmt::Display for WriteStallCause {
             WriteStallCause::BlockedOnAllMembers(members) => {
                 write!(f, "writes are blocked on every member: {}", format_names(members))
             }
+            WriteStallCause::WriterBlocked(writer) => write!(f, "writes are blocked on the writer, {writer}"),
             WriteStallCause::DiskFull(members) => {
-                write!(f, "the disk of {} is not writable, which stalls all members", format_names(members))
+                write!(f, "the disk of {} is full or not writable, which stops writes", format_names(members))
             }
             WriteStallCause::FlowControl(members) => {
                 write!(f, "replication is paused by flow control from {}", format_names(members))

@@ -6,6 +6,7 @@ use galera::wsrep::WsrepLocalState;
 use protocol::rules::primary_component::PrimaryComponents;
 use protocol::rules::switchover::current_writer;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
+use protocol::types::stall::Removal;
 use protocol::types::writer::WriterPhase;
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
@@ -267,7 +268,8 @@ fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
     let paused = snapshot.primary_members().any(|(_, w)| w.flow_control_active);
     let mut throttling = snapshot.member_names_with_code(|code| code == MemberCode::CausingFlowControl);
     let hung = snapshot.member_names_with_code(|code| code == MemberCode::SqlHung);
-    let blocked = |o: &Observation| o.write_stall.is_some();
+    let blocked = |o: &Observation| o.write_stall.is_some() && is_in_primary(o);
+    let blocked_writer = snapshot.member_names_where(|o| blocked(o) && o.is_writer()).pop();
     throttling.extend(
         snapshot.member_names_where(|o| blocked(o) && o.wsrep.as_ref().is_some_and(|w| w.flow_control_requested)),
     );
@@ -282,32 +284,34 @@ fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
         (_, true, false, _) => (WriteStallCause::FlowControl(throttling), false),
         (_, true, _, false) => (WriteStallCause::MembersHung(hung), false),
         (_, true, ..) => (WriteStallCause::Unknown, false),
-        _ => return None,
+        _ => (WriteStallCause::WriterBlocked(blocked_writer?), true),
     };
     let matched = ClusterRuleMatch::new(ClusterFinding::PrimaryWritesStalled(cause), unhealthy_evidence(snapshot));
-    let (out_of_space, with_space): (Vec<&Observation>, Vec<&Observation>) =
-        snapshot.observations.iter().copied().filter(|o| is_in_primary(o)).partition(|o| o.host.is_disk_full());
+    let out_of_space: Vec<&Observation> =
+        snapshot.observations.iter().copied().filter(|o| is_in_primary(o) && o.host.is_disk_full()).collect();
     let advice = (!out_of_space.is_empty())
-        .then(|| full_disk_advice(&out_of_space, with_space.len()))
-        .or_else(|| advice_for_blocking_locks(snapshot));
+        .then(|| full_disk_advice(&out_of_space))
+        .or_else(|| advice_for_stalled_members(snapshot));
     Some(ClusterRuleMatch { advice, confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
 }
 
-/// Puts the steps that end blocking locks before the standard advice for stalled writes. `None` if no lock is known.
-fn advice_for_blocking_locks(snapshot: &ClusterSnapshot) -> Option<OperatorAdvice> {
-    let is_locked = |member: &&MemberDiagnosis| matches!(&member.finding, MemberFinding::WritesStalled(stall) if !stall.lock_holders.is_empty());
-    let mut steps = advice::steps_for_members(snapshot, snapshot.unhealthy_members().filter(is_locked));
-    if steps.is_empty() {
-        return None;
-    }
-    let defaults = advice::default_advice(ClusterCode::PrimaryWritesStalled);
-    steps.extend(defaults.steps);
+/// Returns the advice for the members whose writes are blocked. `None` if members are only slow.
+fn advice_for_stalled_members(snapshot: &ClusterSnapshot) -> Option<OperatorAdvice> {
+    let stalled = snapshot.unhealthy_members().filter(|member| member.code == MemberCode::WritesStalled);
     Some(OperatorAdvice {
-        steps,
-        automatic_action: AutomaticAction::Nothing,
+        steps: Some(advice::steps_for_members(snapshot, stalled)).filter(|steps| !steps.is_empty())?,
+        automatic_action: automatic_action_for_stalls(snapshot),
         prohibition: ProhibitedAction::KillDdlSession,
-        ..defaults
+        ..advice::default_advice(ClusterCode::PrimaryWritesStalled)
     })
+}
+
+fn automatic_action_for_stalls(snapshot: &ClusterSnapshot) -> AutomaticAction {
+    let mut stalls = snapshot.observations.iter().filter_map(|o| o.write_stall.as_ref());
+    match stalls.all(|stall| matches!(stall.removal, Removal::Refused(_))) {
+        true => AutomaticAction::Nothing,
+        false => AutomaticAction::RemoveStalledMember,
+    }
 }
 
 /// Matches if the primary component is complete and healthy, and only some agents are unreachable.
@@ -353,7 +357,6 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -
 fn automatic_action_while_degraded(snapshot: &ClusterSnapshot) -> AutomaticAction {
     let is_primary = |name: &str| snapshot.primary_members().any(|(o, _)| o.member.name == name);
     let has_only = |codes: &[MemberCode]| snapshot.unhealthy_members().all(|m| codes.contains(&m.code));
-    let with_code = |code| snapshot.member_names_with_code(|other| other == code);
     if has_only(&[MemberCode::Donor]) {
         return AutomaticAction::DefaultForCode(ClusterCode::PrimaryNoUsableMember);
     }
@@ -361,7 +364,7 @@ fn automatic_action_while_degraded(snapshot: &ClusterSnapshot) -> AutomaticActio
         return AutomaticAction::FinishJoin;
     }
     if has_only(&[MemberCode::WritesStalled]) {
-        return AutomaticAction::DivertClients(with_code(MemberCode::WritesStalled));
+        return automatic_action_for_stalls(snapshot);
     }
     let outside: Vec<&MemberDiagnosis> = snapshot.unhealthy_members().filter(|m| !is_primary(&m.name)).collect();
     if outside.is_empty() {

@@ -80,7 +80,7 @@ pub enum MemberCode {
     IdentityMismatch,
     /// The member's data, temporary or log directory is not writable, because its disk is full or hung.
     DiskFull,
-    /// Writes are blocked on the member although Galera reports it as Synced.
+    /// Writes are blocked on the member, or it has left the cluster for that reason.
     WritesStalled,
     /// A table's data file is missing on the member.
     TableMissing,

@@ -12,12 +12,6 @@ use protocol::types::observation::Observation;
 const DELETE_QUARANTINED_COMMAND: &str =
     "runuser -u vcap -- rm -rf /var/vcap/store/mariadb/data.{quarantined,abandoned}-*";
 
-/// Shell command that deletes old binlog files to make room for `PURGE BINARY LOGS`. That statement writes a list of
-/// the files before it deletes them, and hangs if no block is free. The command keeps the active log and the previous
-/// one, which crash recovery may still need.
-const DELETE_OLD_BINLOGS_COMMAND: &str =
-    "runuser -u vcap -- sh -c 'cd /var/vcap/store/mariadb/data && head -n -2 mysql-bin.index | xargs rm -f'";
-
 /// One way to get space on a full persistent disk. Variants list the members to which it applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DiskSpaceRemedy {
@@ -27,22 +21,20 @@ pub enum DiskSpaceRemedy {
     DeleteOtherFiles(Vec<String>),
     AwaitGcachePageRemoval(Vec<String>),
     EnlargeDisks,
-    StopMember(String),
 }
 
 impl DiskSpaceRemedy {
     pub(super) fn shell_commands(&self) -> Vec<ShellCommand> {
         let (members, command_lines) = match self {
             DiskSpaceRemedy::PurgeBinlogs(members) => {
-                let purge = format!("{SQL_CLIENT_COMMAND} -e 'PURGE BINARY LOGS BEFORE NOW()'");
-                (members, vec![DELETE_OLD_BINLOGS_COMMAND.to_owned(), purge])
+                // A member that has left the cluster rejects the statement otherwise.
+                let purge = format!("{SQL_CLIENT_COMMAND} -e 'SET wsrep_on = OFF; PURGE BINARY LOGS BEFORE NOW()'");
+                (members, vec![purge])
             }
             DiskSpaceRemedy::DeleteQuarantinedData(members) => (members, vec![DELETE_QUARANTINED_COMMAND.to_owned()]),
             DiskSpaceRemedy::RemoveBackups(members) => (members, vec![format!("{BACKUP_COMMAND} list")]),
             DiskSpaceRemedy::DeleteOtherFiles(members) => (members, vec!["du -sh /var/vcap/store/*".to_owned()]),
-            DiskSpaceRemedy::AwaitGcachePageRemoval(_)
-            | DiskSpaceRemedy::EnlargeDisks
-            | DiskSpaceRemedy::StopMember(_) => {
+            DiskSpaceRemedy::AwaitGcachePageRemoval(_) | DiskSpaceRemedy::EnlargeDisks => {
                 return Vec::new();
             }
         };
@@ -79,11 +71,7 @@ impl fmt::Display for DiskSpaceRemedy {
                 "on {}, Galera deletes its gcache pages once the large transaction or state transfer has ended",
                 format_names(members)
             ),
-            DiskSpaceRemedy::EnlargeDisks => f.write_str(
-                "deploy larger persistent disks. If all disks are full, that deploy stops the whole cluster; see \
-                 docs/src/troubleshooting/disk-full.md",
-            ),
-            DiskSpaceRemedy::StopMember(member) => write!(f, "to resume writes at once, stop {member}"),
+            DiskSpaceRemedy::EnlargeDisks => f.write_str("deploy larger persistent disks"),
         }
     }
 }

@@ -59,9 +59,10 @@ pub(super) fn classify_health(code: ClusterCode, snapshot: &ClusterSnapshot) -> 
         ClusterCode::FirstDeploy | ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress => {
             HealthClass::DownRecoverable
         }
-        // The network must be repaired first, even if a member of one partition could be promoted.
-        ClusterCode::AllNonPrimaryPartitioned | ClusterCode::MinorityOnly => HealthClass::DownNeedsOperator,
+        ClusterCode::MinorityOnly => HealthClass::DownNeedsOperator,
         _ => match plan_bootstrap(snapshot.cluster, snapshot.peers) {
+            // The network must be repaired, unless the wait ends with a proof for a majority.
+            BootstrapPlan::Wait(_) if code == ClusterCode::AllNonPrimaryPartitioned => HealthClass::DownNeedsOperator,
             BootstrapPlan::Wait(_) | BootstrapPlan::Bootstrap(_) => HealthClass::DownRecoverable,
             BootstrapPlan::Refuse(_) | BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => {
                 HealthClass::DownNeedsOperator

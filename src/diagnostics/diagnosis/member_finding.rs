@@ -2,12 +2,14 @@
 
 use std::fmt;
 
+use galera::sst_log::SstRole;
 use protocol::format::format_names;
 use protocol::rules::join::{JoinRefused, join_refusal_message};
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::fence::Fence;
-use protocol::types::observation::{SstProgress, TransferStall, WriteStall};
+use protocol::types::observation::{SstProgress, TransferStall};
 use protocol::types::position_status::PositionStatus;
+use protocol::types::stall::{Removal, RemovalRefused, WriteStall};
 
 use super::codes::MemberCode;
 
@@ -34,7 +36,7 @@ pub enum MemberFinding {
     MemberLost(Vec<String>),
     /// The diagnosis was made from error logs alone, and there is no log from this member.
     AgentUnreachableNoLog,
-    DiskFull(DiskFault),
+    DiskFull(DiskFault, Option<Removal>),
     Leaving,
     Inconsistent {
         /// True if a statement succeeded on this member but failed on the others, so it may hold acknowledged commits
@@ -99,6 +101,12 @@ pub enum MemberFinding {
     /// Position recovery (`--wsrep-recover`) has failed repeatedly and is being retried.
     UnknownPositionRecoveryFailing(PositionStatus),
     StartingPositionRecovery,
+    /// The member has this many uncommitted row changes left to roll back.
+    StartingRollback(u64),
+    /// The member caused the last SST to fail. Holds its error.
+    SstStuckOwnError(SstRole, String),
+    /// The named donor caused the last SST to this member to fail.
+    JoiningAfterDonorFailure(String),
     StartingSqlNotOpen {
         /// True if there is a primary component to join.
         is_joining: bool,
@@ -161,9 +169,8 @@ pub enum DiskFault {
 
 impl fmt::Display for DiskFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const CLUSTER_HALT_NOTE: &str = "a member that cannot write can stall the whole cluster";
         match self {
-            DiskFault::DatadirNotWritable(fault) => write!(f, "{fault}; {CLUSTER_HALT_NOTE}"),
+            DiskFault::DatadirNotWritable(fault) => f.write_str(fault),
             DiskFault::DatadirFull(space) => write!(f, "the persistent disk is full: {space}"),
             DiskFault::TmpDirNotWritable(fault) => {
                 write!(f, "{fault}; statements that need a temporary file fail")
@@ -206,7 +213,7 @@ impl MemberFinding {
             | MemberFinding::AgentUnreachableNoLog => MemberCode::AgentUnreachable,
             MemberFinding::ObserverPartitioned(_) => MemberCode::ObserverPartitioned,
             MemberFinding::MemberLost(_) => MemberCode::MemberLost,
-            MemberFinding::DiskFull(_) => MemberCode::DiskFull,
+            MemberFinding::DiskFull(..) => MemberCode::DiskFull,
             MemberFinding::Leaving => MemberCode::Leaving,
             MemberFinding::Inconsistent { .. } => MemberCode::Inconsistent,
             MemberFinding::WsrepDisabled => MemberCode::WsrepDisabled,
@@ -221,9 +228,12 @@ impl MemberFinding {
             | MemberFinding::SqlFailingNoWsrepStatus
             | MemberFinding::SqlFailingUnexpectedState(_)
             | MemberFinding::SqlFailingNotReady => MemberCode::SqlFailing,
-            MemberFinding::SstStuckFailed { .. } | MemberFinding::SstStuckNoProgress(_) => MemberCode::SstStuck,
+            MemberFinding::SstStuckFailed { .. }
+            | MemberFinding::SstStuckOwnError(..)
+            | MemberFinding::SstStuckNoProgress(_) => MemberCode::SstStuck,
             MemberFinding::SstReceiving { .. } => MemberCode::SstReceiving,
             MemberFinding::JoiningIst { .. }
+            | MemberFinding::JoiningAfterDonorFailure(_)
             | MemberFinding::JoiningStateRequested
             | MemberFinding::JoiningCatchingUp => MemberCode::Joining,
             MemberFinding::Evicted(_) => MemberCode::Evicted,
@@ -233,7 +243,7 @@ impl MemberFinding {
             MemberFinding::UnknownPositionRecoveryFailing(_) | MemberFinding::UnknownPosition(_) => {
                 MemberCode::UnknownPosition
             }
-            MemberFinding::StartingPositionRecovery => MemberCode::Starting,
+            MemberFinding::StartingPositionRecovery | MemberFinding::StartingRollback(_) => MemberCode::Starting,
             MemberFinding::StartingSqlNotOpen { is_joining } => {
                 if *is_joining {
                     MemberCode::Joining
@@ -314,7 +324,11 @@ impl fmt::Display for MemberFinding {
             MemberFinding::AgentUnreachableNoLog => {
                 f.write_str("no log from this member is available, so its state is unknown")
             }
-            MemberFinding::DiskFull(fault) => fault.fmt(f),
+            MemberFinding::DiskFull(fault, removal) => match removal {
+                Some(Removal::Done) => write!(f, "{fault}; it has left the cluster"),
+                Some(Removal::Refused(reason)) => write!(f, "{fault}; it stays in the cluster because {reason}"),
+                Some(Removal::Pending) | None => fault.fmt(f),
+            },
             MemberFinding::Leaving => f.write_str("mariadbd is being stopped"),
             MemberFinding::Inconsistent { succeeded_alone, unsupervised, table } => {
                 write_inconsistent_message(f, *succeeded_alone, *unsupervised, table.as_deref())
@@ -402,6 +416,14 @@ impl fmt::Display for MemberFinding {
             }
             MemberFinding::UnknownPositionRecoveryFailing(position) => {
                 write!(f, "galera-start is retrying position recovery, which failed before: {position}")
+            }
+            MemberFinding::StartingRollback(rows) => {
+                write!(f, "rolling back an uncommitted transaction before it joins; about {rows} rows are left")
+            }
+            MemberFinding::SstStuckOwnError(SstRole::Donor, error) => write!(f, "could not send an SST: {error}"),
+            MemberFinding::SstStuckOwnError(SstRole::Joiner, error) => write!(f, "could not receive an SST: {error}"),
+            MemberFinding::JoiningAfterDonorFailure(donor) => {
+                write!(f, "its SST failed on the donor, {donor}; the next attempt prefers another donor")
             }
             MemberFinding::StartingPositionRecovery => {
                 f.write_str("galera-start is recovering its position (--wsrep-recover)")
@@ -528,17 +550,18 @@ fn write_ist_progress(f: &mut fmt::Formatter<'_>, at: Option<(u64, u64)>, stall:
     }
 }
 
-/// Describes stalled writes: the blocked statement, and the statement or sessions that may be blocking it.
 fn write_stall_message(f: &mut fmt::Formatter<'_>, stall: &WriteStall) -> fmt::Result {
-    write!(f, "writes have been blocked for {} s: {}", stall.stalled_secs, stall.blocked_statement)?;
-    match (&stall.running_statement, stall.lock_holders.as_slice()) {
-        (Some(running_statement), _) => {
-            write!(f, "; that statement waits for {running_statement}, which is still running")
+    let WriteStall { stalled_secs, cause, removal } = stall;
+    match removal {
+        Removal::Done => write!(f, "left the cluster because it blocked writes: {cause}"),
+        Removal::Pending | Removal::Refused(RemovalRefused::Progressing) => {
+            write!(f, "writes have been blocked for {stalled_secs} s: {cause}")
         }
-        (None, []) => Ok(()),
-        (None, holders) if stall.lock_holders_confirmed => {
-            write!(f, "; the lock is held by session {}", holders.join("; "))
+        Removal::Refused(reason) => {
+            write!(
+                f,
+                "writes have been blocked for {stalled_secs} s: {cause}; it stays in the cluster because {reason}"
+            )
         }
-        (None, holders) => write!(f, "; one of these sessions may hold the lock: {}", holders.join("; ")),
     }
 }

@@ -2,6 +2,7 @@
 //! that component.
 
 use galera::log_markers::{LogMarker, LogMarkerKind, last_component_status};
+use galera::sst_log::SstRole;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use protocol::rules::join::{JoinRefused, check_join};
@@ -28,6 +29,8 @@ pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> 
     let finding = peer
         .observation()
         .map_or_else(|| classify_unreachable(snapshot, peer), |observation| classify_reachable(snapshot, observation));
+    let finding =
+        peer.observation().and_then(|o| attribute_sst_failure(snapshot, o, finding.code())).unwrap_or(finding);
     let relayed_by = peer.observation().and(peer.relayed_by.clone());
     let code = match finding.code() {
         // The member is healthy but reachable only through a peer, so the observer's network is at fault.
@@ -44,6 +47,26 @@ pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> 
         .filter(|_| condition_age::is_onset_time_recorded(code))
         .and_then(condition_age::member_condition_age_secs);
     MemberDiagnosis { name: peer.member.name.clone(), code, finding, relayed_by, age_secs, evidence }
+}
+
+/// Replaces the symptoms of a failed SST with its cause, at the member that has logged it. `code` is the member's diagnosis
+/// before SST errors are considered.
+fn attribute_sst_failure(snapshot: &ClusterSnapshot, member: &Observation, code: MemberCode) -> Option<MemberFinding> {
+    use MemberCode::{MemberCrashLoop, MemberDown, MemberOk, NoData, SstStuck};
+    let failures = |role| {
+        let all = snapshot.observations.iter().filter_map(|o| Some((o, o.sst_failure.as_ref()?)));
+        all.filter(move |(_, failure)| failure.role == role)
+    };
+    let own = member.sst_failure.as_ref()?;
+    let own_error = own.error.clone().map(|error| MemberFinding::SstStuckOwnError(own.role, error));
+    match (own.role, code) {
+        (SstRole::Donor, MemberOk) => own_error.filter(|_| failures(SstRole::Joiner).any(|(o, _)| o.wsrep.is_none())),
+        (SstRole::Joiner, MemberCrashLoop | MemberDown | NoData | SstStuck) => own_error.or_else(|| {
+            let (donor, _) = failures(SstRole::Donor).find(|(_, failure)| failure.error.is_some())?;
+            Some(MemberFinding::JoiningAfterDonorFailure(donor.member.name.clone()))
+        }),
+        _ => None,
+    }
 }
 
 /// Collects a reachable member's position, supervisor status, notable log lines and reachability from its peers.
@@ -97,10 +120,15 @@ fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> Member
 fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
     let supervisor = observation.supervisor.status();
     if let Some(fault) = datadir_full_or_write_fault(observation).or_else(|| tmp_or_log_dir_fault(observation)) {
-        return MemberFinding::DiskFull(fault);
+        return MemberFinding::DiskFull(fault, observation.write_stall.as_ref().map(|stall| stall.removal.clone()));
     }
     if supervisor.is_some_and(|s| s.phase == SupervisorPhase::Stopping) {
         return MemberFinding::Leaving;
+    }
+    // A server that does not answer has its own code, for as long as it is a member.
+    let stall = observation.write_stall.as_ref().filter(|stall| stall.is_removed() || observation.wsrep.is_some());
+    if let Some(stall) = stall.filter(|_| !observation.is_inconsistent()) {
+        return MemberFinding::WritesStalled(stall.clone());
     }
     match server_state(observation) {
         ServerState::Inconsistent => MemberFinding::Inconsistent {
@@ -140,7 +168,9 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
         ServerState::RecoveringPosition if observation.is_position_recovery_stuck() => {
             MemberFinding::UnknownPositionRecoveryFailing(observation.position_status.clone())
         }
-        ServerState::RecoveringPosition => MemberFinding::StartingPositionRecovery,
+        ServerState::RecoveringPosition => supervisor
+            .and_then(|s| s.rollback_rows)
+            .map_or(MemberFinding::StartingPositionRecovery, MemberFinding::StartingRollback),
         ServerState::Starting if latest_error_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() => {
             MemberFinding::SstStuckFailed { needs_restart: true }
         }
@@ -262,9 +292,7 @@ fn classify_primary(snapshot: &ClusterSnapshot, observation: &Observation, wsrep
 
 /// Checks a Synced member for problems that its Galera state does not show.
 fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
-    if let Some(stall) = observation.write_stall.as_ref().or(observation.lock_wait.as_ref()) {
-        MemberFinding::WritesStalled(stall.clone())
-    } else if observation.sql == SqlProbe::TooManyConnections {
+    if observation.sql == SqlProbe::TooManyConnections {
         MemberFinding::TooManyConnections { is_serving: true }
     } else if observation.sql == SqlProbe::AccessDenied {
         MemberFinding::AccessDenied

@@ -256,7 +256,8 @@ pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<Cluste
             member_count: snapshot.expected_member_count(),
             has_links_down: !links.is_empty(),
         };
-        ClusterRuleMatch::new(finding, counted.chain(links.into_iter().map(ClusterEvidence::LinkDown)).collect())
+        let evidence = counted.chain(links.into_iter().map(ClusterEvidence::LinkDown)).collect();
+        with_recovery_advice(snapshot, ClusterRuleMatch::new(finding, evidence))
     })
 }
 

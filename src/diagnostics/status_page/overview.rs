@@ -271,7 +271,7 @@ fn member_role(peer: &PeerStatus, peers: &[PeerStatus]) -> Option<MemberRole> {
     }
     let observation = peer.observation().filter(|o| can_serve(o))?;
     let role = if observation.writer.is_some() { MemberRole::Standby } else { MemberRole::Primary };
-    (!observation.out_of_rotation && !observation.stall_damping_active).then_some(role)
+    (!observation.out_of_rotation).then_some(role)
 }
 
 fn server_versions(peers: &[PeerStatus]) -> Option<String> {
@@ -301,7 +301,11 @@ fn incident_start(page: &StatusPage) -> Option<String> {
 
 fn summarize(page: &StatusPage, primary: Option<&PrimaryComponent>, writer: Option<&str>) -> String {
     let synced = format!("{} of {} members synced", primary.map_or(0, |p| p.synced_members.len()), page.peers.len());
-    let blocked = page.diagnosis.members.iter().filter(|member| member.code == MemberCode::WritesStalled);
+    let blocked = page
+        .diagnosis
+        .members
+        .iter()
+        .filter(|member| matches!(&member.finding, MemberFinding::WritesStalled(stall) if !stall.is_removed()));
     let blocked: Vec<String> = blocked
         .map(|m| if writer == Some(m.name.as_str()) { format!("{} (the writer)", m.name) } else { m.name.clone() })
         .collect();

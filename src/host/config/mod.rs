@@ -106,6 +106,10 @@ pub fn deserialize_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Resul
         .map_err(|e| serde::de::Error::custom(format!("expected a duration such as 60s or 10m, found {text:?}: {e}")))
 }
 
+fn deserialize_some_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
+    deserialize_duration(deserializer).map(Some)
+}
+
 /// Contents of `member.yml`, the configuration shared by all executables on a member's VM.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -333,6 +337,9 @@ pub struct MemberTimeouts {
     /// Total timeout for the `post-deploy` hook.
     #[serde(deserialize_with = "deserialize_duration")]
     pub post_deploy: Duration,
+    /// Time without progress after which a member that blocks the cluster leaves it; `None` if it never does.
+    #[serde(default, deserialize_with = "deserialize_some_duration")]
+    pub stalled_member: Option<Duration>,
 }
 
 impl Config for MemberConfig {

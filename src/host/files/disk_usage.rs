@@ -1,24 +1,42 @@
 //! Measures the persistent disk: its free space, and the size of the binlogs.
 
 use std::fs::{self, DirEntry};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use nix::sys::statvfs::statvfs;
 use protocol::rules::binlog_limit::BinlogFile;
+use protocol::rules::disk_reserve::{has_room_for_reserve, reserve_bytes};
 use protocol::types::observation::HostStatus;
 
 /// Name prefix of the binary log files, from `log_bin` in `my.cnf`.
 pub const BINLOG_PREFIX: &str = "mysql-bin.";
+/// Name prefix of Galera's overflow files for write sets that do not fit into the gcache.
+pub const GCACHE_PAGE_PREFIX: &str = "gcache.page.";
 
-/// Returns a status with only the size and free space of the file system that contains `dir`.
+/// Name of the [reserve](protocol::rules::disk_reserve) in the state directory.
+pub const RESERVE_FILE: &str = "disk-reserve";
+/// Size in bytes of the blocks that `st_blocks` counts.
+pub const BLOCK_BYTES: u64 = 512;
+
+/// Returns a status with only the size and free space of the file system that contains `dir`. `needs_reserve` is
+/// meaningful only for the state directory.
 pub fn observe_disk_space(dir: &Path) -> HostStatus {
-    let space = statvfs(dir).ok();
+    let Ok(space) = statvfs(dir) else { return HostStatus::default() };
+    let [free, total] = [space.blocks_available(), space.blocks()].map(|n| n.saturating_mul(space.fragment_size()));
     HostStatus {
-        free_bytes: space.map(|s| s.blocks_available().saturating_mul(s.fragment_size())),
-        total_bytes: space.map(|s| s.blocks().saturating_mul(s.fragment_size())),
-        free_inodes: space.map(|s| s.files_available()),
+        free_bytes: Some(free),
+        total_bytes: Some(total),
+        needs_reserve: !has_room_for_reserve(is_reserve_allocated(dir, total), free, total),
+        free_inodes: Some(space.files_available()),
         ..HostStatus::default()
     }
+}
+
+/// The file's length does not tell, because BOSH can make it sparse when it copies the disk.
+pub fn is_reserve_allocated(state_dir: &Path, total_bytes: u64) -> bool {
+    fs::metadata(state_dir.join(RESERVE_FILE))
+        .is_ok_and(|file| file.blocks() * BLOCK_BYTES >= reserve_bytes(total_bytes))
 }
 
 /// Lists the binary log files in a data directory, oldest first.

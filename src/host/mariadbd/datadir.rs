@@ -16,6 +16,7 @@ use galera::uuid::Uuid;
 use protocol::state::{DatadirFingerprint, DatadirIdentity};
 use protocol::types::datadir::{ABANDONED_PREFIX, DatadirState, FileState, QUARANTINE_PREFIX};
 
+use crate::files::disk_usage::{GCACHE_PAGE_PREFIX, readable_entries};
 use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
 
 /// Suffix of the sibling of the data directory into which a backup is restored.
@@ -150,6 +151,12 @@ impl DataDir {
     /// Hashes the names, sizes and ctimes of the table definitions (`.frm` files), to detect a schema change.
     pub fn schema_fingerprint(&self) -> std::io::Result<DatadirFingerprint> {
         self.fingerprint_matching(|path| path.extension().is_some_and(|extension| extension == "frm"))
+    }
+
+    /// Deletes the gcache pages of a stopped server. After a crash, Galera neither reads nor deletes them.
+    pub fn remove_gcache_pages(&self) -> Result<()> {
+        let is_page = |entry: &fs::DirEntry| entry.file_name().to_string_lossy().starts_with(GCACHE_PAGE_PREFIX);
+        readable_entries(&self.path).filter(is_page).try_for_each(|page| remove_durably(&page.path()))
     }
 
     fn fingerprint_matching(&self, include: fn(&Path) -> bool) -> std::io::Result<DatadirFingerprint> {

@@ -1,5 +1,6 @@
 //! Runs `mariadbd`, as a server or for position recovery, and reads its error log.
 
+mod crash_rollback;
 pub mod datadir;
 pub mod eviction;
 pub mod offline_position;
@@ -134,6 +135,7 @@ fn open_error_log(config: &MemberConfig) -> Result<File> {
 pub struct CancellableJobProgress {
     cancelled: AtomicBool,
     progress_count: AtomicU64,
+    rollback_rows: AtomicU64,
 }
 
 impl CancellableJobProgress {
@@ -144,6 +146,11 @@ impl CancellableJobProgress {
 
     pub fn is_cancelled(&self) -> bool {
         self.cancelled.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of row changes that the job has yet to roll back, while it is doing so.
+    pub fn rollback_rows(&self) -> Option<u64> {
+        Some(self.rollback_rows.load(Ordering::Relaxed)).filter(|rows| *rows > 0)
     }
 
     /// Returns the number of polls in which the job had done I/O since the previous poll.
@@ -212,6 +219,7 @@ fn external_kill_signal(status: ExitStatus) -> Option<Signal> {
 fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -> Result<WsrepRecoverOutcome> {
     kill_orphaned_recovery(config)?;
     let datadir = DataDir::new(&config.mariadb.data_dir);
+    datadir.remove_gcache_pages()?;
     // A tc.log torn by a power loss aborts every start, so recover with a temporary one. If a prepared transaction
     // needs the real log, the server reports that and fails. Otherwise the log held nothing of value.
     let tc_log_corrupt = datadir.is_tc_log_corrupt().context("could not read tc.log")?;
@@ -243,6 +251,7 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
                     &[("reason", &"tc.log is corrupt, and no prepared transaction needs it")],
                 );
             }
+            crash_rollback::finish_before_join(config, &output, progress);
             Ok(WsrepRecoverOutcome::Completed(recovered))
         }
         _ => {

@@ -423,6 +423,34 @@ pub fn disk_io_bytes(pid: i32) -> u64 {
     sum_io_counters(pid, &["read_bytes", "write_bytes"])
 }
 
+/// Returns the bytes that a process has written to block devices.
+pub fn disk_write_bytes(pid: i32) -> u64 {
+    sum_io_counters(pid, &["write_bytes"])
+}
+
+/// How much a thread has run, from `/proc/PID/task/TID/schedstat`.
+#[derive(Debug, Clone, Copy)]
+pub struct ThreadActivity {
+    cpu_nanos: u64,
+    wakeups: u64,
+}
+
+impl ThreadActivity {
+    pub fn read(pid: i32, thread_id: u64) -> Option<ThreadActivity> {
+        let text = fs::read_to_string(format!("/proc/{pid}/task/{thread_id}/schedstat")).ok()?;
+        let mut fields = text.split_whitespace().map(|field| field.parse().ok());
+        Some(ThreadActivity { cpu_nanos: fields.next()??, wakeups: fields.nth(1)?? }).filter(|read| read.wakeups > 0)
+    }
+
+    /// Returns whether the thread has computed, or waited for a series of reads, since about a second ago. A thread
+    /// that waits for a lock wakes once a second.
+    pub fn has_worked_since(self, earlier: ThreadActivity) -> bool {
+        const MIN_CPU_NANOS: u64 = 5_000_000;
+        const MIN_WAKEUPS: u64 = 20;
+        self.cpu_nanos >= earlier.cpu_nanos + MIN_CPU_NANOS || self.wakeups >= earlier.wakeups + MIN_WAKEUPS
+    }
+}
+
 /// Sums the given counters in `/proc/PID/io`. They include the I/O of children that the process has reaped.
 fn sum_io_counters(pid: i32, keys: &[&str]) -> u64 {
     let io = fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();

@@ -13,14 +13,17 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use galera::wsrep::WsrepStatus;
 use mysql::prelude::{FromValue, Queryable};
 use mysql::{Conn, OptsBuilder};
+use protocol::rules::health::LOGIN_TIMEOUT;
 use protocol::types::observation::SqlProbe;
 
 use self::processlist::ProcesslistSession;
+use crate::state::server_marker::ServerMarker;
 
 /// Timeout for each read or write on a SQL connection.
 pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
@@ -153,7 +156,17 @@ fn open_connection(options: OptsBuilder, read_timeout: Duration) -> mysql::Resul
         .prefer_socket(false)
         // A global `wsrep_sync_wait` would make every query wait for the appliers, even a query about a stall.
         .init(vec!["SET SESSION wsrep_sync_wait = 0"]);
-    Conn::new(options)
+    Conn::new(options).inspect(|_| *last_login() = Some(Instant::now()))
+}
+
+fn last_login() -> MutexGuard<'static, Option<Instant>> {
+    static LAST_LOGIN: Mutex<Option<Instant>> = Mutex::new(None);
+    LAST_LOGIN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns the time since this process last logged in to the server; `None` if it never has.
+pub fn time_since_last_login() -> Option<Duration> {
+    last_login().map(|at| at.elapsed())
 }
 
 /// Probes the server with a new connection. Returns the outcome, and the wsrep status if the server responded.
@@ -163,10 +176,13 @@ pub fn probe_server(socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>
 
 /// Runs recurring queries, and keeps the connection of the last successful probe open as a fallback. If the server
 /// rejects new connections (error 1045, or error 1040 without a working administrative port), monitoring and
-/// administrative statements continue on that connection.
+/// administrative statements continue on that connection. They also do while logins are slow, until none has succeeded
+/// for [`LOGIN_TIMEOUT`].
 #[derive(Debug, Default)]
 pub struct SqlProberWithFallbackConnection {
     fallback_connection: Mutex<Option<Conn>>,
+    /// A login that waits for its turn among those of the clients, after an ordinary one has timed out.
+    slow_login: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl SqlProberWithFallbackConnection {
@@ -184,7 +200,8 @@ impl SqlProberWithFallbackConnection {
             }
             (None, Err(error)) => classify_error(error),
         };
-        (sql, result.ok().and_then(|(wsrep, _)| wsrep))
+        let is_isolated = socket.parent().is_some_and(|run_dir| ServerMarker::isolation(run_dir).is_set());
+        (sql, result.ok().and_then(|(wsrep, _)| wsrep).map(|wsrep| wsrep.with_self_isolation(is_isolated)))
     }
 
     /// Lists all other sessions from the process list.
@@ -224,7 +241,7 @@ impl SqlProberWithFallbackConnection {
     }
 
     /// Runs `query` on a new connection, or on the fallback connection if the server rejects the new one. The second
-    /// value is the socket's rejection, if the query ran nevertheless. A new socket connection becomes the fallback if
+    /// value is the login's outcome, if the query ran nevertheless. A new socket connection becomes the fallback if
     /// `should_keep` accepts the result.
     fn run_and_keep<T>(
         &self,
@@ -234,7 +251,7 @@ impl SqlProberWithFallbackConnection {
         should_keep: impl FnOnce(&T) -> bool,
     ) -> (mysql::Result<T>, Option<SqlProbe>) {
         let mut fallback = self.fallback_connection.lock().unwrap_or_else(PoisonError::into_inner);
-        let error = match connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT) {
+        let error = match self.connect_unless_slow(socket, user, fallback.is_some()) {
             Ok((mut connection, Route::AdminPort)) => {
                 return (query(&mut connection), Some(SqlProbe::TooManyConnections));
             }
@@ -247,21 +264,41 @@ impl SqlProberWithFallbackConnection {
             }
             Err(error) => error,
         };
-        // Access is denied on all members at once if our account is dropped, or a dump is loaded over it.
-        match (fallback.take(), classify_error(&error)) {
-            (Some(mut connection), rejection @ (SqlProbe::TooManyConnections | SqlProbe::AccessDenied)) => {
-                let result = query(&mut connection);
-                *fallback = result.is_ok().then_some(connection);
-                (result, Some(rejection))
-            }
-            _ => (Err(error), None),
+        let outcome = match classify_error(&error) {
+            // Access is denied on all members at once if our account is dropped, or a dump is loaded over it.
+            rejection @ (SqlProbe::TooManyConnections | SqlProbe::AccessDenied) => Some(rejection),
+            SqlProbe::TimedOut => time_since_last_login()
+                .filter(|waited| *waited < LOGIN_TIMEOUT)
+                .map(|waited| SqlProbe::Open { latency_ms: u64::try_from(waited.as_millis()).unwrap_or(u64::MAX) }),
+            _ => None,
+        };
+        let Some((mut connection, outcome)) = fallback.take().zip(outcome) else { return (Err(error), None) };
+        let result = query(&mut connection);
+        *fallback = result.is_ok().then_some(connection);
+        let is_silent = result.is_err() && matches!(outcome, SqlProbe::Open { .. });
+        (result, Some(if is_silent { SqlProbe::TimedOut } else { outcome }))
+    }
+
+    /// Opens a new connection, or times out at once if a slow login is still waiting and `has_fallback` is set.
+    fn connect_unless_slow(&self, socket: &Path, user: &str, has_fallback: bool) -> mysql::Result<(Conn, Route)> {
+        let mut slow_login = self.slow_login.lock().unwrap_or_else(PoisonError::into_inner);
+        slow_login.take_if(|login| login.is_finished());
+        if slow_login.is_some() && has_fallback {
+            return Err(mysql::Error::IoError(ErrorKind::TimedOut.into()));
         }
+        let result = connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT);
+        if has_fallback && result.as_ref().is_err_and(|error| classify_error(error) == SqlProbe::TimedOut) {
+            let (socket, user) = (socket.to_owned(), user.to_owned());
+            let log_in = move || drop(connect_blocking(&socket, &user, LOGIN_TIMEOUT));
+            *slow_login = Some(std::thread::Builder::new().name("slow-login".into()).spawn(log_in)?);
+        }
+        result
     }
 }
 
 /// Returns the wsrep status, and whether clients have exhausted `max_connections`. MariaDB reserves one extra
 /// connection for administrators, so a successful admin connection does not show that clients can connect.
-fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatus>, bool)> {
+pub fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatus>, bool)> {
     // SHOW statements and a SELECT without a table work without quorum, whereas a table query fails with error 1047.
     let rows: Vec<(String, String)> = connection
         .query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name = 'Threads_connected'")?;
@@ -300,19 +337,19 @@ pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::
     connection.query(statement)
 }
 
-fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
-    type SessionRow =
-        (u64, u64, LossyUtf8Column, String, Option<i64>, Option<LossyUtf8Column>, Option<LossyUtf8Column>);
-    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TIME, STATE, LEFT(INFO, 64) \
+/// Lists all other sessions from the process list.
+pub fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
+    type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Option<LossyUtf8Column>, Option<LossyUtf8Column>);
+    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512) \
         FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<SessionRow> = connection.query(statement)?;
-    let session = |(id, query_id, LossyUtf8Column(user), command, seconds, state, statement): SessionRow| {
+    let session = |(id, query_id, LossyUtf8Column(user), command, os_thread_id, state, statement): SessionRow| {
         ProcesslistSession {
             id,
             query_id,
             user,
             command,
-            elapsed_secs: seconds.unwrap_or_default(),
+            os_thread_id,
             state: state.unwrap_or_default().0,
             statement_prefix: statement.unwrap_or_default().0,
         }

@@ -27,7 +27,7 @@ const TEMPORARY_DDL_PREFIXES: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLAC
 pub const SYSTEM_USER: &str = "system user";
 
 /// One row of `information_schema.PROCESSLIST`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProcesslistSession {
     /// Connection ID. Later connections have higher IDs.
     pub id: u64,
@@ -36,11 +36,11 @@ pub struct ProcesslistSession {
     pub user: String,
     /// The `COMMAND` column, such as `Query` or `Sleep`.
     pub command: String,
-    /// Seconds that the session has spent in its current command.
-    pub elapsed_secs: i64,
+    /// The kernel's ID of the session's thread.
+    pub os_thread_id: u64,
     /// The `STATE` column, such as `Waiting for table metadata lock`.
     pub state: String,
-    /// The first 64 characters of the current statement.
+    /// The first 512 characters of the current statement.
     pub statement_prefix: String,
 }
 
@@ -58,8 +58,8 @@ impl ProcesslistSession {
     /// contain user data.
     pub fn leading_keywords(&self, max_words: usize) -> String {
         let mut text = self.statement_prefix.trim_start();
-        while let Some((_, after)) = text.strip_prefix("/*").and_then(|inside| inside.split_once("*/")) {
-            text = after.trim_start();
+        while let Some(rest) = strip_statement_prefix(text) {
+            text = rest.trim_start();
         }
         let plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphabetic());
         text.split_whitespace().take_while(plain).take(max_words).collect::<Vec<_>>().join(" ").to_uppercase()
@@ -75,16 +75,9 @@ impl ProcesslistSession {
         self.state.starts_with("Waiting")
     }
 
-    /// Returns whether the session is actively executing a write set or DDL, which delays later writes but will finish
-    /// without intervention.
-    pub fn is_executing_replicated_work(&self) -> bool {
-        let writes_rows = self.is_applier() && self.state.contains("rows_log_event");
-        writes_rows || (self.command != "Sleep" && self.is_ddl() && !self.is_waiting())
-    }
-
-    /// Returns whether the session is a Galera applier thread.
+    /// Returns whether the session is a Galera applier thread, and not one of asynchronous replication.
     pub fn is_applier(&self) -> bool {
-        self.user == SYSTEM_USER
+        self.user == SYSTEM_USER && !self.command.starts_with("Slave")
     }
 
     pub fn is_client(&self, admin_user: &str) -> bool {
@@ -95,15 +88,22 @@ impl ProcesslistSession {
         self.is_waiting() && self.state.ends_with(" lock")
     }
 
-    pub fn describe_connection(&self) -> String {
-        format!("{} of {}, {} for {} s", self.id, self.user, self.command, self.elapsed_secs)
-    }
-
     pub fn describe_statement(&self) -> String {
         let words = self.leading_keywords(2);
         let label = if words.is_empty() { "a statement".into() } else { words };
         format!("session {} ({label})", self.id)
     }
+}
+
+/// Removes a leading comment, the opening of an executable comment, or `SET STATEMENT ... FOR`.
+fn strip_statement_prefix(text: &str) -> Option<&str> {
+    if let Some(executable) = text.strip_prefix("/*!").or(text.strip_prefix("/*M!")) {
+        return Some(executable.trim_start_matches(|c: char| c.is_ascii_digit()));
+    }
+    let upper = text.to_ascii_uppercase();
+    let delimiters = [("/*", "*/"), ("--", "\n"), ("#", "\n"), ("SET STATEMENT ", " FOR ")];
+    let (_, end) = delimiters.into_iter().find(|(start, _)| upper.starts_with(start))?;
+    text.get(upper.find(end)? + end.len()..)
 }
 
 /// Describes a Galera applier whose statement was waiting for a lock in both process list samples, if there is one.
@@ -141,7 +141,7 @@ mod tests {
             query_id: id * 10,
             user,
             command,
-            elapsed_secs: 40,
+            os_thread_id: id,
             state,
             statement_prefix: statement.into(),
         }
@@ -156,6 +156,14 @@ mod tests {
             session(8, "system user", "Sleep", "After apply log event", ""),
             session(2, "system user", "Sleep", "Waiting for table level lock", "DROP DATABASE IF EXISTS shop"),
         ]
+    }
+
+    #[test]
+    fn ddl_is_recognized_as_dumps_and_migration_tools_send_it() {
+        for prefix in ["", "/* x */ ", "/*!40000 ", "-- x\n", "set statement a = 1 for "] {
+            let is_ddl = |statement| session(1, "app", "Query", "", &format!("{prefix}{statement}")).is_ddl();
+            assert_eq!(["ALTER TABLE t", "CREATE TEMPORARY TABLE t", "SELECT 1"].map(is_ddl), [true, false, false]);
+        }
     }
 
     #[test]

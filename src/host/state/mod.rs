@@ -5,5 +5,5 @@ pub mod bosh_delete_intent;
 pub mod consistency_file;
 pub mod journal;
 pub mod out_of_rotation;
+pub mod server_marker;
 pub mod state_store;
-pub mod writer_marker;

@@ -1,4 +1,4 @@
-//! The writer marker: a file that names the local `mariadbd` while it may accept writes.
+//! Files that record a fact about the running `mariadbd`. They outlast the agent, but not the server.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -9,12 +9,18 @@ use protocol::types::server_process::ProcessId;
 use crate::files::{remove_durably, write_atomically};
 use crate::processes::ProcessHandle;
 
-/// The file holds the server's PID and start time. [`protocol::rules::writer`] explains its purpose.
-pub struct WriterMarker(PathBuf);
+/// The file holds the server's PID and start time.
+pub struct ServerMarker(PathBuf);
 
-impl WriterMarker {
-    pub fn in_dir(run_dir: &Path) -> WriterMarker {
-        WriterMarker(run_dir.join("writer"))
+impl ServerMarker {
+    /// Set while the server may be cut off by [`protocol::rules::stall`]. Galera does not report `gmcast.isolate`.
+    pub fn isolation(run_dir: &Path) -> ServerMarker {
+        ServerMarker(run_dir.join("isolated"))
+    }
+
+    /// Set while the server may accept writes. [`protocol::rules::writer`] explains its purpose.
+    pub fn writer(run_dir: &Path) -> ServerMarker {
+        ServerMarker(run_dir.join("writer"))
     }
 
     /// Returns whether the marker names a running process. A marker that cannot be read counts as set.
@@ -45,7 +51,7 @@ mod tests {
     #[test]
     fn marker_ends_with_its_process() {
         let dir = tempfile::tempdir().unwrap();
-        let marker = WriterMarker::in_dir(dir.path());
+        let marker = ServerMarker::writer(dir.path());
         let running = ProcessHandle::from_pid(std::process::id().try_into().unwrap()).unwrap().process_id();
         assert!(!marker.is_set());
         marker.set(running).unwrap();

@@ -11,10 +11,11 @@
 use std::fmt;
 
 use galera::release_series::ReleaseSeries;
+use galera::sst_log::SstRole;
 use galera::wsrep::WsrepLocalState;
 
 use super::data_rank::{DataRank, data_rank};
-use super::health::{HealthState, write_impairment};
+use super::health::write_impairment;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
 
 /// Restriction on the donors of a state transfer.
@@ -22,7 +23,7 @@ use crate::types::observation::{Observation, PeerStatus, SqlProbe};
 pub enum DonorSelection {
     /// Galera chooses the donor.
     Any,
-    /// Try the listed donors first, because some other member is not known to have all its tables.
+    /// Try the listed donors first, in this order.
     Preferred(Vec<String>),
     /// Use only the listed donors, because some other member is blocked, is missing tables, differs from the
     /// majority or runs a newer MariaDB series.
@@ -48,11 +49,10 @@ impl fmt::Display for BlockedDonors {
 /// merely slow does not block a member. The text has no durations, because each new wait reason is logged.
 pub fn donor_block_reason(observation: &Observation) -> Option<String> {
     observation.process.as_ref().filter(|process| !process.is_offline_run)?;
-    if observation.applier_deadlock().is_some() {
-        return Some("its appliers are deadlocked".into());
+    if let Some(stall) = observation.write_stall.as_ref().filter(|stall| stall.is_blocked()) {
+        return Some(format!("writes are stalled ({})", stall.cause.code()));
     }
     match write_impairment(observation) {
-        Some(HealthState::WritesStalled(stall)) => Some(format!("writes are stalled: {}", stall.blocked_statement)),
         Some(_) => Some("its disk takes no writes".into()),
         None if observation.host.logdir_write_error.is_some() => Some("its log directory takes no writes".into()),
         None if observation.is_donor_without_transfer() => Some("it is stuck in Donor/Desynced".into()),
@@ -81,7 +81,27 @@ pub fn series_required_by_donors(joiner_series: Option<ReleaseSeries>, peers: &[
 
 /// Selects donors among the reachable members of the primary component.
 pub fn select_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> DonorSelection {
-    restrict_to_best_rank(select_unblocked_donors(joiner_series, peers), joiner_series, peers)
+    let selection = restrict_to_best_rank(select_unblocked_donors(joiner_series, peers), joiner_series, peers);
+    let donors = partition_by_newer_series(joiner_series, peers).1;
+    let ordered = |mut names: Vec<String>| {
+        names.sort_by_key(|name| donors.iter().find(|o| o.member.name == *name).map(|o| donor_drawbacks(o)));
+        names
+    };
+    match selection {
+        DonorSelection::Any if donors.iter().any(|o| donor_drawbacks(o).contains(&true)) => {
+            DonorSelection::Preferred(ordered(donors.iter().map(|o| o.member.name.clone()).collect()))
+        }
+        DonorSelection::Preferred(names) => DonorSelection::Preferred(ordered(names)),
+        DonorSelection::Only(names) => DonorSelection::Only(ordered(names)),
+        other => other,
+    }
+}
+
+/// Returns the reasons to try another donor first, the weightiest first: the member caused its last transfer to fail,
+/// that transfer failed at all, or it is the writer, whose commits an SST delays.
+fn donor_drawbacks(donor: &Observation) -> [bool; 3] {
+    let failure = donor.sst_failure.as_ref().filter(|failure| failure.role == SstRole::Donor);
+    [failure.is_some_and(|failure| failure.error.is_some()), failure.is_some(), donor.is_writer()]
 }
 
 /// Narrows `selection` to the best [`DataRank`] that has a usable donor, if some member has a worse one. The joiner waits
@@ -181,14 +201,31 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::observation::{SupervisorPollResult, WriteStall};
+    use crate::types::observation::SupervisorPollResult;
+    use crate::types::stall::{StallCause, WriteStall};
+    use crate::types::writer::{WriterPhase, WriterStatus};
+
+    #[test]
+    fn writer_donates_only_after_the_standby_has_failed() {
+        let open = WriterStatus { phase: WriterPhase::Open, ..WriterStatus::default() };
+        let failure = galera::sst_log::SstFailure { role: SstRole::Donor, logged_at: String::new(), error: None };
+        check_all_rows(
+            [(None, ["mysql/1", "mysql/0"]), (Some(failure), ["mysql/0", "mysql/1"])],
+            |(failure, order)| {
+                let writer = primary_member(0, 9, &[0, 1]).with(|o| o.writer = Some(open.clone()));
+                let standby = primary_member(1, 9, &[0, 1]).with(|o| o.sst_failure = failure);
+                let expected = DonorSelection::Preferred(order.map(str::to_owned).to_vec());
+                assert_eq!(select_donors(None, &[reachable(writer), reachable(standby)]), expected);
+            },
+        );
+    }
 
     #[test]
     fn blocked_member_is_never_a_donor() {
         let synced = |n| primary_member(n, 9, &[0, 1, 2]);
         let stalled = |running_statement: Option<&str>| {
-            let running_statement = running_statement.map(str::to_owned);
-            synced(0).with(|o| o.write_stall = Some(WriteStall { running_statement, ..WriteStall::default() }))
+            let cause = running_statement.map_or(StallCause::RowLock, |s| StallCause::LongStatement(s.into()));
+            synced(0).with(|o| o.write_stall = Some(WriteStall { cause, ..WriteStall::default() }))
         };
         let disk_fault = |o: &mut Observation| {
             (o.host.datadir_write_error, o.host.datadir_write_error_secs) = (Some("disk full".into()), 30)

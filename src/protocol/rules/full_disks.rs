@@ -1,4 +1,6 @@
-//! Lets a deploy with larger disks through when the persistent disks are full.
+//! Lets a deploy with larger disks through when the persistent disks are full and their
+//! [reserves](super::disk_reserve) are used up too. Only writes that bypass the writer can cause that: those of an
+//! administrator, of another program, or of a deployment without proxies.
 //!
 //! All members store the same data and binary logs, so their disks fill together. A member that waits for disk space
 //! applies nothing and cannot be a donor. BOSH enlarges one disk at a time, so the first member to get space cannot

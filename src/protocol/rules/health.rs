@@ -7,7 +7,12 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
-use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult, WriteStall};
+use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult};
+use crate::types::stall::{StallCause, WriteStall};
+
+/// Time without any successful login after which a server counts as hung. Under load logins are slow, and moving the
+/// clients would cause the next burst of them.
+pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The result of a health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,8 +62,6 @@ pub enum HealthState {
     /// `wsrep_reject_queries` is set.
     RejectingQueries,
     WritesStalled(Box<WriteStall>),
-    /// Writes recently stalled or hit a disk fault, and clients are kept away until the damping period ends.
-    RecentlyStalled,
     /// Writes to the data directory or the temporary directory hang or fail.
     DiskFault(String),
     /// `mariadbd` did not answer a new connection within the timeout.
@@ -86,8 +89,7 @@ pub enum HealthState {
 }
 
 impl HealthState {
-    /// Returns true if writes hang or fail although Galera reports a healthy node. These states can flap; see
-    /// `super::stall_damping`.
+    /// Returns true if writes hang or fail although Galera reports a healthy node.
     pub fn is_write_impaired(&self) -> bool {
         matches!(self, HealthState::WritesStalled(_) | HealthState::DiskFault(_))
     }
@@ -112,7 +114,7 @@ impl HealthState {
             HealthState::NilStateUuid => "nil-state-uuid",
             HealthState::ReadOnly => "read-only",
             HealthState::RejectingQueries => "rejecting",
-            HealthState::WritesStalled(_) | HealthState::RecentlyStalled => "writes-stalled",
+            HealthState::WritesStalled(_) => "writes-stalled",
             HealthState::DiskFault(_) => "disk-fault",
             HealthState::Unresponsive => "hung",
             HealthState::TooManyConnections => "too-many-connections",
@@ -166,14 +168,7 @@ impl fmt::Display for HealthState {
             HealthState::RejectingQueries => "wsrep_reject_queries is set: statements are refused (error 1047)",
             HealthState::ReadOnly => "read_only is ON",
             HealthState::WritesStalled(stall) => {
-                return write!(f, "writes have been stalled for {} s: {}", stall.stalled_secs, stall.blocked_statement);
-            }
-            HealthState::RecentlyStalled => {
-                let seconds = DAMPING_PERIOD.as_secs();
-                return write!(
-                    f,
-                    "writes recently hung or failed; this member accepts clients {seconds} s after they resume"
-                );
+                return write!(f, "writes have been stalled for {} s: {}", stall.stalled_secs, stall.cause);
             }
             HealthState::Unresponsive => "mariadbd is running, but a new connection timed out",
             HealthState::TooManyConnections => "the server is running and has no free connections (error 1040)",
@@ -255,7 +250,6 @@ pub struct HealthPolicy {
 pub fn evaluate_health(observation: &Observation, policy: HealthPolicy) -> MemberHealth {
     let state = match health_state(observation, policy) {
         HealthState::Serving { .. } if observation.out_of_rotation => HealthState::OutOfRotation,
-        HealthState::Serving { .. } if observation.stall_damping_active => HealthState::RecentlyStalled,
         other => other,
     };
     MemberHealth { healthy: matches!(state, HealthState::Serving { .. }), state }
@@ -269,9 +263,10 @@ pub fn is_healthy_and_unimpaired(observation: &Observation, policy: HealthPolicy
     !has_write_impairment(observation) && evaluate_health(observation, policy).healthy
 }
 
-/// Returns true if the member has a write stall or a disk write error, regardless of its duration.
+/// Returns true if the member has a write stall or a disk write error, regardless of its duration. A member that is
+/// running on its disk reserve has neither.
 pub fn has_write_impairment(observation: &Observation) -> bool {
-    observation.write_stall.is_some()
+    observation.write_stall.as_ref().is_some_and(|stall| stall.is_removed() || stall.cause != StallCause::DiskFull)
         || observation.host.datadir_write_error.is_some()
         || observation.host.tmpdir_write_error.is_some()
 }
@@ -320,17 +315,18 @@ fn serving_state(wsrep: &WsrepStatus, sql: &SqlProbe, policy: HealthPolicy) -> H
 /// Returns the disk fault or write stall that justifies moving clients to another member. Ignores a stall behind a
 /// statement that is still running, which resolves on its own.
 pub fn write_impairment(observation: &Observation) -> Option<HealthState> {
-    /// Disk write errors that last less than this are treated as transient.
-    const DISK_FAULT_THRESHOLD_SECS: u64 = 30;
+    /// Faults that last less than this are treated as transient. By then, a member knows whether its peers have them too.
+    const IMPAIRMENT_THRESHOLD_SECS: u64 = 30;
     let host = &observation.host;
+    let is_lasting = |stall: &WriteStall| stall.is_removed() || stall.stalled_secs >= IMPAIRMENT_THRESHOLD_SECS;
     match (&observation.write_stall, &host.datadir_write_error, &host.tmpdir_write_error) {
-        (_, Some(fault), _) if host.datadir_write_error_secs >= DISK_FAULT_THRESHOLD_SECS => {
+        (_, Some(fault), _) if host.datadir_write_error_secs >= IMPAIRMENT_THRESHOLD_SECS => {
             Some(HealthState::DiskFault(fault.clone()))
         }
-        (.., Some(fault)) if host.tmpdir_write_error_secs >= DISK_FAULT_THRESHOLD_SECS => {
+        (.., Some(fault)) if host.tmpdir_write_error_secs >= IMPAIRMENT_THRESHOLD_SECS => {
             Some(HealthState::DiskFault(fault.clone()))
         }
-        (Some(stall), ..) if stall.running_statement.is_none() => {
+        (Some(stall), ..) if is_lasting(stall) && stall.is_blocked() => {
             Some(HealthState::WritesStalled(Box::new(stall.clone())))
         }
         _ => None,
@@ -384,10 +380,6 @@ pub fn monit_status(observation: &Observation) -> &'static str {
         },
     }
 }
-
-/// Minimum time between changes of the damped health status. Longer than it takes to detect a stall again, so a stall
-/// that is briefly missed causes only one failover.
-pub const DAMPING_PERIOD: Duration = Duration::from_secs(45);
 
 #[cfg(test)]
 mod tests {
@@ -498,14 +490,8 @@ mod tests {
         };
         let stalled = |running_statement: Option<&str>| {
             primary_member(0, 9, &[0]).with(|o| {
-                let (blocked_statement, running_statement) =
-                    ("session 118 (ALTER TABLE) is \"x\"".to_owned(), running_statement.map(str::to_owned));
-                o.write_stall = Some(WriteStall {
-                    stalled_secs: 31,
-                    blocked_statement,
-                    running_statement,
-                    ..WriteStall::default()
-                });
+                let cause = running_statement.map_or(StallCause::RowLock, |s| StallCause::LongStatement(s.into()));
+                o.write_stall = Some(WriteStall { stalled_secs: 31, cause, ..WriteStall::default() });
             })
         };
         let full = |seconds| {
@@ -543,7 +529,6 @@ mod tests {
             (stalled(None), lenient, "writes-stalled"),
             (stalled(None).with_wsrep(|w| w.reject_queries = true), lenient, "rejecting"),
             (stalled(Some("session 9 (ALTER TABLE)")), lenient, "synced"),
-            (live(Primary, Synced).with(|o| o.stall_damping_active = true), lenient, "writes-stalled"),
             (full(29), lenient, "synced"),
             (full(30), lenient, "disk-fault"),
             (hangs.clone().with(|o| o.host.datadir_write_error_secs = 29), lenient, "synced"),

@@ -57,6 +57,7 @@ use crate::supervisor::stopping::joiner_leave::is_every_vote_needed;
 use crate::types::cluster_topology::Member;
 use crate::types::observation::{Observation, PeerStatus, PollResult, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
+use crate::types::stall::{Removal, StallCause};
 
 /// The BOSH director's plans for the instance after the stop, as passed to `pre-stop` and drain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -209,6 +210,8 @@ pub enum PeerUnhealthyReason {
     WsrepState(String, bool),
     /// The peer reports no wsrep status. Holds its supervisor's status message.
     SupervisorActivity(String),
+    /// The peer has been [removed](super::stall) or is about to be, which Galera counts as a failure.
+    Stalled(StallCause),
     /// `mariadbd` is running but does not respond, and the supervisor is not running.
     Unresponsive,
     /// Neither `mariadbd` nor the supervisor is running.
@@ -221,6 +224,7 @@ impl fmt::Display for PeerUnhealthyReason {
             PeerUnhealthyReason::WsrepState(comment, true) => write!(f, "{comment}, in the primary component"),
             PeerUnhealthyReason::WsrepState(comment, false) => write!(f, "{comment}, without quorum"),
             PeerUnhealthyReason::SupervisorActivity(detail) => f.write_str(detail),
+            PeerUnhealthyReason::Stalled(cause) => write!(f, "its writes are stalled: {cause}"),
             PeerUnhealthyReason::Unresponsive => {
                 f.write_str("mariadbd is not responding, and galera-start is not running")
             }
@@ -533,6 +537,16 @@ fn classify_peer(peer: &PeerStatus, member_state: &MemberState) -> PeerClass {
     let supervisor = observation.supervisor.status();
     if supervisor.is_some_and(|s| s.phase == SupervisorPhase::Stopping) || observation.being_deleted {
         return PeerClass::Left;
+    }
+    if let Some(stall) = observation.write_stall.as_ref().filter(|stall| !matches!(stall.removal, Removal::Refused(_)))
+    {
+        // The deploy that enlarges the disks must get past a member that has left because its disk is full.
+        let has_left = stall.cause == StallCause::DiskFull && observation.is_non_primary();
+        return if has_left {
+            PeerClass::Left
+        } else {
+            PeerClass::Unhealthy(PeerUnhealthyReason::Stalled(stall.cause.clone()))
+        };
     }
     match &observation.wsrep {
         Some(wsrep) if wsrep.can_serve_clients() => PeerClass::Serving,

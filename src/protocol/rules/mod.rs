@@ -10,6 +10,7 @@
 //! - [`primary_component`]: groups observations into primary components.
 //! - [`join`]: whether a member can join without losing commits.
 //! - [`leave`]: whether a member can stop without endangering quorum or the only copy of some data.
+//! - [`stall`]: whether a member that blocks the others leaves without stopping.
 //! - [`writer`]: whether a member can accept application writes.
 //! - [`leave_with_unreadable_config`]: the same question for a member whose configuration cannot be loaded.
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
@@ -21,11 +22,11 @@
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
 //! - [`arbitrator`]: when `garbd` starts and stops.
 //!
-//! Rules for client traffic: [`health`], [`health_tracker`], [`stall_damping`], [`switchover`].
+//! Rules for client traffic: [`health`], [`switchover`].
 //!
 //! Members whose data differs: [`data_rank`], [`repair`].
 //!
-//! Disk space: [`full_disks`], [`binlog_limit`].
+//! Disk space: [`disk_reserve`], [`full_disks`], [`binlog_limit`].
 //!
 //! Planned restarts: [`rolling_work`].
 
@@ -33,12 +34,12 @@ pub mod arbitrator;
 pub mod binlog_limit;
 pub mod bootstrap;
 pub mod data_rank;
+pub mod disk_reserve;
 pub mod donor_selection;
 pub mod eviction;
 pub mod force_advice;
 pub mod full_disks;
 pub mod health;
-pub mod health_tracker;
 pub mod join;
 pub mod joint_bootstrap;
 pub mod leave;
@@ -50,7 +51,7 @@ pub mod primary_origin;
 pub mod repair;
 pub mod restore;
 pub mod rolling_work;
-pub mod stall_damping;
+pub mod stall;
 pub mod start_decision;
 pub mod switchover;
 pub mod writer;

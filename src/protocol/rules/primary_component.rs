@@ -161,9 +161,10 @@ pub fn find_primary_components<'a>(observations: impl IntoIterator<Item = &'a Ob
     }
 }
 
-/// Returns true if all the given members report overlapping views, whether primary or not.
-pub fn all_report_overlapping_views(observations: &[&Observation]) -> bool {
-    observations.iter().all(|o| o.wsrep.is_some()) && group_by_component(observations.iter().copied()).len() == 1
+/// Returns those of `observations` that are in one component with `member`, whether primary or not.
+pub fn component_of<'a>(member: &Observation, observations: &[&'a Observation]) -> Vec<&'a Observation> {
+    let has_member = |component: &Vec<&Observation>| component.iter().any(|o| o.member.name == member.member.name);
+    group_by_component(observations.iter().copied()).into_iter().find(has_member).unwrap_or_default()
 }
 
 /// Groups members whose `wsrep_incoming_addresses` overlap. Skips members without wsrep status.

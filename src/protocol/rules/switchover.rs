@@ -40,14 +40,11 @@ pub fn current_writer(peers: &[PeerStatus]) -> Option<&Member> {
     peer.observation().is_none_or(Observation::is_writer).then_some(&peer.member)
 }
 
-/// Returns true if some peer can take over the clients of a stopping member. A peer that is out of rotation or damped
-/// after a stall counts, because it serves when no other member does.
+/// Returns true if some peer can take over the clients of a stopping member. A peer that is out of rotation
+/// counts, because it serves when no other member does.
 pub fn has_failover_target(others: &[PeerStatus]) -> bool {
     let can_take_clients = |observation: &Observation| {
-        is_healthy_and_unimpaired(
-            &Observation { out_of_rotation: false, stall_damping_active: false, ..observation.clone() },
-            STRICT_HEALTH_POLICY,
-        )
+        is_healthy_and_unimpaired(&Observation { out_of_rotation: false, ..observation.clone() }, STRICT_HEALTH_POLICY)
     };
     check_no_split_brain(others).is_ok() && others.iter().filter_map(PeerStatus::observation).any(can_take_clients)
 }
@@ -166,7 +163,6 @@ mod tests {
         let rows = [
             ([healthy_peer(1), unreachable_peer(2)], true),
             ([reachable(out_of_rotation(1)), unreachable_peer(2)], true),
-            ([reachable(Observation { stall_damping_active: true, ..out_of_rotation(1) }), unreachable_peer(2)], true),
             ([reachable(Observation { out_of_rotation: true, ..down_member(1, 9) }), unreachable_peer(2)], false),
             ([reachable(primary_member(1, 9, &[1])), reachable(primary_member(2, 9, &[2]))], false),
         ];

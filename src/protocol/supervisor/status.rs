@@ -40,6 +40,7 @@ impl Supervisor {
             tables_without_files: self.recovered.tables_without_files.clone(),
             position_recovery_failures: self.recovered.failures,
             position_recovery_progress: 0,
+            rollback_rows: None,
         }
     }
 

@@ -24,5 +24,6 @@ pub mod maintenance;
 pub mod observation;
 pub mod position_status;
 pub mod server_process;
+pub mod stall;
 pub mod unsupported_tables;
 pub mod writer;

@@ -30,6 +30,7 @@ impl SupervisorExecutor {
         let mut status = self.supervisor.status();
         status.last_outcome = self.store.load_last_operation_outcome();
         status.position_recovery_progress = self.offline_progress.progress_count();
+        status.rollback_rows = self.offline_progress.rollback_rows();
         if let (Some(child), Some(server)) = (&mut status.child, &self.server) {
             child.startup_progress += server.upgrade_progress.load(Ordering::Relaxed);
         }

@@ -12,6 +12,7 @@ mod binlog_limit;
 mod bosh_start_marker;
 mod cert_reload;
 mod departure;
+mod disk_reserve;
 mod effects;
 mod executor;
 mod gra_log_cleanup;
@@ -101,6 +102,7 @@ pub fn run(config: MemberConfig, incident_recorder: &'static dyn IncidentRecorde
     signals::on_termination_signal(move || signal_events.send(SupervisorEvent::Terminate))?;
     let mut executor = SupervisorExecutor::new(Arc::clone(&config), EventSender(sender.clone()), incident_recorder)?;
     cert_reload::spawn_certificate_reloader(Arc::clone(&config), executor.find_server().is_some())?;
+    disk_reserve::spawn_reserve_keeper(config.paths.state_dir.clone())?;
     gra_log_cleanup::spawn_gra_log_cleanup(config.mariadb.data_dir.clone())?;
     binlog_limit::spawn_binlog_purger(Arc::clone(&config))?;
     control_socket::spawn_server(&config.paths.run_dir, move |request| {

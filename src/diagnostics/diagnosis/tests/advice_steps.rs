@@ -4,7 +4,7 @@ use protocol::operator_instruction::OperatorInstruction;
 use protocol::rules::restore::InterruptedRestore;
 use protocol::types::disk_usage::DiskUsage;
 use protocol::types::maintenance::MaintenanceScope;
-use protocol::types::observation::WriteStall;
+use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 use super::findings::{diagnose_peers, member_names, two_down_and};
 use super::*;
@@ -52,13 +52,13 @@ fn waiting_is_not_advised_for_a_member_without_a_supervisor() {
 }
 
 #[test]
-fn only_confirmed_lock_holders_are_offered_to_kill() {
-    check_all_rows([(true, vec![115]), (false, vec![])], |(lock_holders_confirmed, session_ids)| {
-        let lock_holders = vec!["115 of app, Sleep for 9 s".into()];
-        let stall = WriteStall { lock_holders, lock_holders_confirmed, ..WriteStall::default() };
-        let blocked = primary_of_three(2).with(|o| o.lock_wait = Some(stall));
+fn operator_ends_a_lock_only_if_the_member_cannot_leave() {
+    let rows = [(Removal::Refused(RemovalRefused::Disabled), true), (Removal::Pending, false), (Removal::Done, false)];
+    check_all_rows(rows, |(removal, needs_operator)| {
+        let stall = WriteStall { stalled_secs: 20, cause: StallCause::GlobalReadLock, removal };
+        let blocked = primary_of_three(2).with(|o| o.write_stall = Some(stall));
         let advice = diagnose_peers(&all_reachable([primary_of_three(0), primary_of_three(1), blocked])).advice;
-        assert_eq!(advice.steps, [OperatorStep::EndLockHolders { member: "mysql/2".into(), session_ids }]);
+        assert_eq!(advice.steps == [OperatorStep::EndLockHolder("mysql/2".into())], needs_operator);
     });
 }
 
@@ -76,13 +76,7 @@ fn full_disk_advice_fits_the_files_that_use_the_space() {
         ([0, 1, 2].map(|n| full(n, data)), vec![EnlargeDisks]),
         (
             [serves(0), serves(1), full(2, leftovers)],
-            vec![
-                DeleteQuarantinedData(third()),
-                RemoveBackups(third()),
-                AwaitGcachePageRemoval(third()),
-                EnlargeDisks,
-                StopMember("mysql/2".into()),
-            ],
+            vec![DeleteQuarantinedData(third()), RemoveBackups(third()), AwaitGcachePageRemoval(third()), EnlargeDisks],
         ),
     ];
     check_all_rows(rows, |(members, remedies)| {

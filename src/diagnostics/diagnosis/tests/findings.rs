@@ -296,7 +296,7 @@ fn startup_failure_causes_are_distinguished() {
         ),
         (
             free((32 << 20) - 1),
-            DiskFull(DiskFault::DatadirFull(DiskSpace { free_bytes: (32 << 20) - 1, usage: None })),
+            DiskFull(DiskFault::DatadirFull(DiskSpace { free_bytes: (32 << 20) - 1, usage: None }), None),
             "free space just below the minimum",
         ),
         (free(32 << 20), MemberDown(SupervisorPresence::Supervised("waits".into())), "free space at the minimum"),

@@ -4,10 +4,9 @@ use galera::log_markers::log_markers_of_last_run;
 use protocol::state::StateIntegrity;
 use protocol::types::crash_stats::CrashStats;
 use protocol::types::datadir::FileState;
-use protocol::types::observation::{
-    StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall, WriteStall,
-};
+use protocol::types::observation::{StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall};
 use protocol::types::position_status::{PositionSource, PositionStatus};
+use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 use super::*;
 use crate::diagnosis::codes::MemberCode::*;
@@ -33,13 +32,14 @@ fn unreachable_with_peer_probes(answers: [PortProbe; 2]) -> Vec<PeerStatus> {
 
 /// Returns a write stall in which an `ALTER TABLE` waits for a metadata lock.
 fn write_stall(behind: Option<&str>) -> WriteStall {
-    WriteStall {
-        stalled_secs: 31,
-        blocked_statement: "session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"".into(),
-        running_statement: behind.map(str::to_owned),
-        lock_holders: vec!["115 of app, Query for 40 s".into()],
-        ..WriteStall::default()
-    }
+    let (cause, refusal) = match behind {
+        Some(statement) => (StallCause::LongStatement(statement.into()), RemovalRefused::Progressing),
+        None => (
+            StallCause::Lock("session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"".into()),
+            RemovalRefused::NotBlocking,
+        ),
+    };
+    WriteStall { stalled_secs: 31, cause, removal: Removal::Refused(refusal) }
 }
 
 fn uuid(n: u128) -> Uuid {
@@ -290,7 +290,7 @@ fn stall_names_blocking_session_and_one_stalled_member_is_only_degraded() {
     let one_stalled =
         diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), stalled(2)]));
     assert_eq!(one_stalled.code, Degraded, "{one_stalled}");
-    for fragment in ["for 31 s: session 118 (ALTER TABLE)", "may hold the lock: 115 of app", "KILL"] {
+    for fragment in ["for 31 s: session 118 (ALTER TABLE)", "not waiting for it", "KILL"] {
         assert!(one_stalled.to_string().replace("\n   ", "").contains(fragment), "{fragment}: {one_stalled}");
     }
     let all_stalled = diagnose(&cluster_of_size(3), &all_reachable([stalled(0), stalled(1), stalled(2)]));

@@ -684,9 +684,11 @@ fn advice_states_how_the_cluster_recovers() {
 fn with_conflict(is_waiting: bool) -> Vec<protocol::types::observation::PeerStatus> {
     let conflicting = primary_of_three(2).with(|o| {
         o.log_findings = galera::log_markers::log_markers_of_last_run("[ERROR] WSREP: MDL BF-BF conflict");
-        o.lock_wait = is_waiting.then(|| protocol::types::observation::WriteStall {
-            blocked_statement: "session 8 (OPTIMIZE TABLE) is \"Waiting for table metadata lock\"".into(),
-            ..Default::default()
+        use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
+        o.write_stall = is_waiting.then(|| WriteStall {
+            stalled_secs: 20,
+            cause: StallCause::Lock("session 8 (OPTIMIZE TABLE) is \"Waiting for table metadata lock\"".into()),
+            removal: Removal::Refused(RemovalRefused::Disabled),
         });
     });
     all_reachable([primary_of_three(0), primary_of_three(1), conflicting])

@@ -7,9 +7,8 @@ use protocol::fixtures::writer_status;
 use protocol::state::MemberStateFields;
 use protocol::types::disk_usage::DiskUsage;
 use protocol::types::epoch::{Epoch, EpochHistory};
-use protocol::types::observation::{
-    StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall, WriteStall,
-};
+use protocol::types::observation::{StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall};
+use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 use protocol::types::writer::{ProxyContact, WriterStatus};
 
 use super::*;
@@ -113,12 +112,10 @@ fn screens_of_common_incidents() {
         .with(|o| (o.host.free_bytes, o.host.disk_usage) = (Some(0), Some(usage)));
     let lock_wait = WriteStall {
         stalled_secs: 10,
-        blocked_statement: "session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"".into(),
-        lock_holders: vec!["115 of app, Sleep for 40 s".into()],
-        lock_holders_confirmed: true,
-        ..WriteStall::default()
+        cause: StallCause::Lock("session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"".into()),
+        removal: Removal::Refused(RemovalRefused::Disabled),
     };
-    let locked = primary_member(1, 5, &[0, 1, 2]).with(|o| o.lock_wait = Some(lock_wait));
+    let locked = primary_member(1, 5, &[0, 1, 2]).with(|o| o.write_stall = Some(lock_wait));
     let donor = primary_of_three(0).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
     let survivor = cut_off_from(non_primary_member(0, 9, 1), &[2]).with_saved_view(saved_view(0, 5, &[0, 2]));
     let killed = down_member(1, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor();

@@ -70,10 +70,10 @@ use crate::rules::bootstrap::{
     BootstrapEvidence, BootstrapMethod, BootstrapProof, BootstrapRefused, FenceCheck, ForcedBootstrap, check_bootstrap,
 };
 use crate::rules::joint_bootstrap::all_arbitrators_stopped;
-use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
+use crate::rules::primary_component::{PrimaryComponents, component_of, find_primary_components};
 use crate::supervisor::transitions::EpochStamp;
 use crate::types::cluster_topology::ClusterTopology;
-use crate::types::observation::PeerStatus;
+use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
 /// State machine for one attempt to fence the members, bootstrap one of them and join the rest. Members are identified
@@ -609,10 +609,15 @@ impl BootstrapAttempt {
         let bootstrap_member_is_stable = find_peer(context.cluster, peers, bootstrap_member)
             .and_then(PeerStatus::observation)
             .is_some_and(|o| !o.crashes.is_crash_loop());
+        let observed: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
+        let is_cut_off = |o: &Observation| {
+            o.is_non_primary() && component_of(o, &observed).iter().all(|peer| peer.member.name != proof.member())
+        };
         for member in others {
             match find_peer(context.cluster, peers, member).and_then(PeerStatus::observation) {
                 None => join_failures.push((member, JoinFailure::Unreachable)),
                 Some(_) if !self.fenced.contains(&member) => join_failures.push((member, JoinFailure::Excluded)),
+                Some(observation) if is_cut_off(observation) => join_failures.push((member, JoinFailure::Unreachable)),
                 Some(observation) if bootstrap_member_is_stable && observation.crashes.is_crash_loop() => {
                     join_failures.push((member, JoinFailure::RepeatedCrashes(observation.crashes.consecutive)))
                 }

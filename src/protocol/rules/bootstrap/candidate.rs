@@ -9,14 +9,15 @@ use super::details::{MemberBlockerOrLoss, ProofNote};
 use super::evidence::{BootstrapEvidence, FenceCheck};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapMethod, BootstrapProof, ProofRule};
-use crate::rules::primary_component::all_report_overlapping_views;
+use crate::rules::primary_component::component_of;
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionSource, PositionStatus};
 
 /// Chooses an eligible member with the highest seqno and builds its proof. Refuses if all members at that seqno are
 /// ineligible.
 ///
-/// Ties are broken in this order: running non-primary, not in a crash loop, no missing table files, in the latest
+/// Ties are broken in this order: running non-primary, in a majority component,
+/// not in a crash loop, no missing table files, in the latest
 /// epoch, a valid `safe_to_bootstrap`, the newest saved view, a clean shutdown, the lowest index. The
 /// `safe_to_bootstrap` flag never outranks a higher seqno.
 pub(super) fn prove_most_advanced_candidate(
@@ -52,6 +53,7 @@ pub(super) fn prove_most_advanced_candidate(
             let has_missing_tables = o.supervisor.status().is_some_and(|s| !s.tables_without_files.is_empty());
             (
                 !o.is_non_primary(),
+                !is_in_majority_component(evidence, o),
                 o.crashes.is_crash_loop(),
                 has_missing_tables,
                 !analysis.is_in_latest_epoch(o),
@@ -98,15 +100,22 @@ pub(super) fn choose_promote_or_bootstrap(
     let running: Vec<&Observation> =
         evidence.reachable.iter().filter(|o| o.is_running_and_not_inconsistent()).copied().collect();
     if chosen.is_running_and_not_inconsistent() {
-        // pc.bootstrap promotes the member's whole component. If there is a second component, it could be promoted too,
-        // or Galera could be about to merge the two.
-        return if all_report_overlapping_views(&running) {
+        // pc.bootstrap promotes the member's whole component. Members outside it must be known to lack quorum. They are
+        // fenced and not ahead, so they merge when they reconnect. Only a majority leaves them out, because two
+        // coordinators cannot find two of those.
+        let is_only_component = component_of(chosen, &running).len() == running.len();
+        let outnumbers_rest = is_in_majority_component(evidence, chosen) && running.iter().all(|o| o.is_non_primary());
+        return if is_only_component || outnumbers_rest {
             Ok(BootstrapMethod::Promote)
         } else {
             Err(BootstrapRefused::Partitioned(member_names(&running)))
         };
     }
     require_all_stopped_for_bootstrap(evidence)
+}
+
+fn is_in_majority_component(evidence: &BootstrapEvidence, member: &Observation) -> bool {
+    2 * component_of(member, &evidence.reachable).len() > evidence.cluster.members.len()
 }
 
 /// Checks that the servers are stopped and returns the `Bootstrap` method. Refuses if fences are required and a

@@ -499,6 +499,24 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
         ),
         (
             vec![
+                reachable(live_non_primary(0, 9, &[0])),
+                reachable(live_non_primary(1, 9, &[1, 2])),
+                reachable(live_non_primary(2, 9, &[1, 2])),
+            ],
+            "EveryMemberSeen mysql/1, promoted",
+            "a majority has every commit of the member that is cut off",
+        ),
+        (
+            vec![
+                reachable(live_non_primary(0, 10, &[0])),
+                reachable(live_non_primary(1, 9, &[1, 2])),
+                reachable(live_non_primary(2, 9, &[1, 2])),
+            ],
+            "Partitioned",
+            "the member that is cut off is ahead",
+        ),
+        (
+            vec![
                 reachable(live_non_primary(0, 9, &[0, 1])),
                 reachable(live_non_primary(1, 9, &[0, 1])),
                 unreachable_peer(2),

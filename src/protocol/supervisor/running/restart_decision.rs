@@ -84,7 +84,6 @@ impl RunningServer {
             observation.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) && observation.disk.is_ddl_in_progress()
         };
         self.startup_watchdog.sst_total_bytes = children().find_map(|child| child.donor_sst_bytes);
-        // Every member applies a DDL, but one that is paused by another's flow control does not report its own stall.
         let is_blocked =
             |observation: &Observation| observation.wsrep.is_some() && write_impairment(observation).is_some();
         self.startup_watchdog.peer_is_running_ddl = reachable().any(runs_ddl) && !reachable().any(is_blocked);

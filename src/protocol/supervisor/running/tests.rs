@@ -421,7 +421,9 @@ fn joiner_learns_why_its_donor_is_busy() {
         (donor(), (false, false, None), "idle donor"),
         (donor().with(run_ddl), (true, false, None), "running a DDL"),
         (
-            donor().with(run_ddl).with(|o| o.write_stall = Some(Default::default())),
+            donor().with(run_ddl).with(|o| {
+                o.write_stall = Some(crate::types::stall::WriteStall { stalled_secs: 30, ..Default::default() })
+            }),
             (false, false, None),
             "the DDL waits for a lock",
         ),

@@ -13,9 +13,10 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use galera::gvwstate::SavedView;
-use galera::log_markers::{LogMarker, table_of_failed_apply};
+use galera::log_markers::{LogMarker, LogMarkerKind, table_of_failed_apply};
 use galera::position::Position;
 use galera::release_series::ReleaseSeries;
+use galera::sst_log::SstFailure;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use serde::{Deserialize, Serialize};
 
@@ -32,10 +33,12 @@ use super::journal_stats::JournalStats;
 use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
 use super::server_process::ServerProcess;
+use super::stall::{Removal, StallCause, WriteStall};
 use super::unsupported_tables::UnsupportedTables;
 use super::writer::WriterStatus;
 use crate::backup_status::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
+use crate::rules::disk_reserve::MIN_FREE_BYTES;
 use crate::state::MemberState;
 
 /// A snapshot of one member, collected by that member's agent.
@@ -53,18 +56,13 @@ pub struct Observation {
     pub log_findings: Vec<LogMarker>,
     pub listening_ports: ListeningPorts,
     pub sql: SqlProbe,
-    /// The write statements that are blocked on this member, once they have been blocked for some time.
     pub write_stall: Option<WriteStall>,
-    /// Writes that wait for a table lock, but not yet for long enough to count as `write_stall`. Only the diagnosis
-    /// uses it.
-    pub lock_wait: Option<WriteStall>,
+    /// The member's last state transfer, if it failed.
+    pub sst_failure: Option<SstFailure>,
     /// Number of client sessions, without the local administrator's. Only counted in a primary component.
     pub client_connections: Option<u64>,
     /// `None` in a deployment without proxies, where all members accept writes.
     pub writer: Option<WriterStatus>,
-    /// Whether the agent keeps clients away from this member because of a write stall. This continues for a while after
-    /// the stall ends, to avoid flapping.
-    pub stall_damping_active: bool,
     /// Tables (`schema/table`) with missing files, as logged by MariaDB since it started or by the last SST.
     pub missing_tables: Vec<String>,
     /// Only collected while the member is Synced.
@@ -106,18 +104,12 @@ impl Observation {
         self.writer.as_ref().is_some_and(WriterStatus::is_draining)
     }
 
-    /// Returns the stall if this member's appliers are deadlocked. Clients can write to the error log, so the logged
-    /// conflict counts only while the process list shows a metadata lock wait that no client session explains.
+    /// Returns the stall if this member's appliers are deadlocked and the member cannot leave. Clients can write to the
+    /// error log, so the logged `MDL BF-BF conflict` counts only while an applier waits for a lock.
     pub fn applier_deadlock(&self) -> Option<&WriteStall> {
-        let stall = self.write_stall.as_ref().or(self.lock_wait.as_ref())?;
-        let is_unexplained = stall.running_statement.is_none() && !stall.lock_holders_confirmed;
-        let waits_for_lock = stall.blocked_statement.ends_with("metadata lock\"");
-        (self.has_logged_applier_conflict() && waits_for_lock && is_unexplained).then_some(stall)
-    }
-
-    /// Returns whether the current server run has logged `MDL BF-BF conflict`.
-    pub fn has_logged_applier_conflict(&self) -> bool {
-        self.log_findings.iter().any(|marker| marker.kind == galera::log_markers::LogMarkerKind::ApplierLockConflict)
+        let is_logged = self.log_findings.iter().any(|marker| marker.kind == LogMarkerKind::ApplierLockConflict);
+        let stall = self.write_stall.as_ref().filter(|_| is_logged)?;
+        matches!((&stall.cause, &stall.removal), (StallCause::Lock(_), Removal::Refused(_))).then_some(stall)
     }
 
     /// Returns the last primary view of a stopped or non-primary member, or `None` if it left that view gracefully and
@@ -150,7 +142,11 @@ impl Observation {
                 .is_some_and(|ordering| ordering != Ordering::Less)
         };
         // A joiner also reports non-Primary, but may still lack what was committed before it joined.
-        self.is_non_primary() && self.member_state.join.pending.is_none() || caught_up_position.is_some_and(has_reached)
+        // So may a member that has left because it cannot apply.
+        let may_lag =
+            self.member_state.join.pending.is_some() || self.wsrep.as_ref().is_some_and(|w| w.is_self_isolated);
+        let is_current = self.is_non_primary() && !may_lag;
+        is_current || caught_up_position.is_some_and(has_reached)
     }
 
     /// Returns whether this member is in a primary component whose origin its member state does not explain: the
@@ -346,6 +342,8 @@ pub struct SupervisorStatus {
     /// Counter that grows while position recovery reads or writes. InnoDB crash recovery can take an hour, so callers
     /// watch this counter instead of using a fixed timeout.
     pub position_recovery_progress: u64,
+    /// Number of uncommitted row changes that position recovery has yet to roll back, while it is doing so.
+    pub rollback_rows: Option<u64>,
 }
 
 /// Loss of commits on a member's disk: the recovered position is behind one that the member recorded earlier.
@@ -483,22 +481,6 @@ impl StartMode {
     }
 }
 
-/// Write statements that are blocked on a member that Galera reports as healthy.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriteStall {
-    pub stalled_secs: u64,
-    /// The statement that blocks the others or has waited longest: its session ID, first words and state.
-    pub blocked_statement: String,
-    /// A statement that is making progress during the stall and will finish without intervention, if there is one.
-    pub running_statement: Option<String>,
-    /// Sessions that may hold the blocking lock, most likely first.
-    pub lock_holders: Vec<String>,
-    /// Whether the server's metadata lock list confirms `lock_holders`. If `false`, they are a guess.
-    pub lock_holders_confirmed: bool,
-    /// A session that is confirmed to hold the lock through `LOCK TABLES` and has been idle for a long time.
-    pub idle_lock_session_id: Option<u64>,
-}
-
 /// The MariaDB and Galera ports that have a listener on the member's VM.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListeningPorts {
@@ -550,6 +532,8 @@ pub struct HostStatus {
     pub free_bytes: Option<u64>,
     /// Size in bytes of the data directory's file system.
     pub total_bytes: Option<u64>,
+    /// Whether that file system has no room for the [reserve](crate::rules::disk_reserve), which is then released.
+    pub needs_reserve: bool,
     /// The space that each kind of file uses on the data directory's file system. Measured only while it is nearly
     /// full.
     pub disk_usage: Option<DiskUsage>,
@@ -591,10 +575,9 @@ impl HostStatus {
         self.has_backup_job && self.backup_status.is_none()
     }
 
-    /// Returns whether the persistent disk has so little space that the next large write fails or blocks.
+    /// Returns whether the persistent disk has no more than its reserve left.
     pub fn is_disk_full(&self) -> bool {
-        const MIN_FREE_BYTES: u64 = 32 << 20;
-        self.free_bytes.is_some_and(|free| free < MIN_FREE_BYTES)
+        self.needs_reserve || self.free_bytes.is_some_and(|free| free < MIN_FREE_BYTES)
     }
 
     /// Returns whether less than a tenth of the persistent disk is free. The threshold is at least 512 MiB and at most

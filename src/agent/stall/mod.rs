@@ -1,0 +1,154 @@
+//! The thread that takes the local member out of the cluster while it blocks the others. [`protocol::rules::stall`]
+//! decides. The thread waits neither for the persistent disk nor for the observer, because both may hang.
+
+mod obstacle;
+mod sampler;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use host::agent_api::client::AgentClient;
+use host::log;
+use protocol::rules::stall::tracker::{StallCommand, StallSample, StallTracker};
+use protocol::rules::stall::{StalledMember, check_removal};
+use protocol::types::stall::{StallCause, WriteStall};
+use serde_json::json;
+use tokio::sync::watch;
+
+use self::sampler::StallSampler;
+use crate::observer::disk_probe::DiskWriteProbe;
+use crate::state::AgentState;
+use crate::writer::server_gate::ServerGate;
+
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time for which the metrics report a removal after the member has returned, so that a short one raises an alert.
+const REMOVAL_REPORT_PERIOD: Duration = Duration::from_secs(600);
+
+/// What the thread publishes.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct StallStatus {
+    pub(crate) current: Option<WriteStall>,
+    /// When the member was last out of the cluster, and why.
+    last_removal: Option<(Instant, StallCause)>,
+}
+
+impl StallStatus {
+    pub(crate) fn is_removed(&self) -> bool {
+        self.current.as_ref().is_some_and(WriteStall::is_removed)
+    }
+
+    pub(crate) fn recent_removal(&self) -> Option<&StallCause> {
+        self.last_removal.as_ref().filter(|(at, _)| at.elapsed() < REMOVAL_REPORT_PERIOD).map(|(_, cause)| cause)
+    }
+}
+
+pub(crate) fn spawn(
+    agent: &Arc<AgentState>,
+    disk_probe: Arc<DiskWriteProbe>,
+    publish: watch::Sender<StallStatus>,
+) -> std::io::Result<()> {
+    let watchdog = StallWatchdog {
+        agent: Arc::clone(agent),
+        sampler: StallSampler::new(Arc::clone(agent), disk_probe),
+        tracker: StallTracker::new(agent.member_config.timeouts.stalled_member),
+        publish,
+        origin: Instant::now(),
+    };
+    std::thread::Builder::new().name("stall".into()).spawn(move || watchdog.run()).map(drop)
+}
+
+struct StallWatchdog {
+    agent: Arc<AgentState>,
+    sampler: StallSampler,
+    tracker: StallTracker,
+    publish: watch::Sender<StallStatus>,
+    origin: Instant,
+}
+
+impl StallWatchdog {
+    fn run(mut self) {
+        let mut last_failure = None;
+        loop {
+            let failure = self.poll().err().map(|error| format!("{error:#}"));
+            if let Some(reason) = failure.clone().filter(|_| failure != last_failure) {
+                self.agent.report(move |_| log::warn("stall.step_failed", &[("reason", &reason)]));
+            }
+            last_failure = failure;
+            std::thread::sleep(SAMPLE_INTERVAL);
+        }
+    }
+
+    fn poll(&mut self) -> Result<()> {
+        let Some(sample) = self.sampler.sample()? else {
+            self.tracker.on_server_down(self.origin.elapsed());
+            self.publish_stall();
+            return Ok(());
+        };
+        let command = self.tracker.on_sample(&sample, self.origin.elapsed());
+        match command.zip(self.publish_stall()) {
+            None => Ok(()),
+            Some((StallCommand::CheckRemoval, stall)) => self.leave_if_allowed(&sample, &stall),
+            Some((StallCommand::RestartServer, _)) if self.agent.is_in_maintenance() => Ok(()),
+            Some((StallCommand::RestartServer, _)) => self.kill_server("ending its sessions did not unblock it".into()),
+            Some((StallCommand::Rejoin, _)) => {
+                self.sampler.rejoin()?;
+                self.agent.report(|journal| {
+                    log::info("stall.ended", &[]);
+                    journal.record_event("stall.ended", json!({}));
+                });
+                Ok(())
+            }
+        }
+    }
+
+    fn publish_stall(&self) -> Option<WriteStall> {
+        let stall = self.tracker.stall(self.origin.elapsed());
+        self.publish.send_modify(|status| {
+            status.current.clone_from(&stall);
+            if let Some(removed) = stall.as_ref().filter(|stall| stall.is_removed()) {
+                status.last_removal = Some((Instant::now(), removed.cause.clone()));
+            }
+        });
+        stall
+    }
+
+    fn leave_if_allowed(&mut self, sample: &StallSample, stall: &WriteStall) -> Result<()> {
+        let config = &self.agent.member_config;
+        let own = StalledMember {
+            name: &config.instance,
+            stall,
+            wsrep: sample.wsrep.as_ref(),
+            is_writer: sample.is_writer,
+            in_maintenance: self.agent.is_in_maintenance(),
+        };
+        let others = AgentClient::from_config(config).poll_members(&config.self_and_peers()?.1);
+        let leaves = self.tracker.on_removal_checked(check_removal(&own, &others), self.origin.elapsed());
+        self.publish_stall();
+        if !leaves {
+            return Ok(());
+        }
+        let (cause, reason) = (stall.cause.code(), stall.cause.to_string());
+        self.agent.report(move |journal| {
+            log::error("stall.removed", &[("cause", &cause), ("reason", &reason)]);
+            journal.record_event("stall.removed", json!({"cause": cause, "reason": reason}));
+        });
+        if let Err(error) = self.sampler.isolate() {
+            return self.kill_server(format!("{error:#}"));
+        }
+        if stall.cause.is_disk() || sample.wsrep.is_none() {
+            return Ok(());
+        }
+        ServerGate::connect(&self.agent.member_config)?.map_or(Ok(()), ServerGate::release_locks)
+    }
+
+    /// A blocked server does not shut down. monit restarts it, as after any crash.
+    fn kill_server(&mut self, reason: String) -> Result<()> {
+        self.sampler.kill_server()?;
+        self.agent.report(move |journal| {
+            log::error("stall.server_killed", &[("reason", &reason)]);
+            journal.record_event("stall.server_killed", json!({"reason": reason}));
+        });
+        Ok(())
+    }
+}

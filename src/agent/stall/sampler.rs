@@ -1,0 +1,207 @@
+//! Measures whether the local server applies writes. A test write would not do: once it is replicated, neither a timeout
+//! nor `KILL` ends it (docs/development/testing.md).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use galera::wsrep::WsrepStatus;
+use host::processes::{ProcessHandle, ThreadActivity, disk_write_bytes, find_mariadbd};
+use host::sql::processlist::ProcesslistSession;
+use host::sql::{self, to_readable_error};
+use host::state::server_marker::ServerMarker;
+use mysql::Conn;
+use mysql::prelude::Queryable;
+use nix::sys::signal::Signal;
+use protocol::backup_status::member_status::BackupTask;
+use protocol::rules::stall::is_vote_needed;
+use protocol::rules::stall::tracker::StallSample;
+use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
+use protocol::types::stall::StallCause;
+
+use super::obstacle::{ReplicationActivity, find_obstacle};
+use crate::observer::disk_probe::DiskWriteProbe;
+use crate::state::AgentState;
+
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Bytes written between two samples from which the server counts as working. Monitoring and logging write less.
+const WORK_BYTES: u64 = 1 << 20;
+
+/// Keeps one connection to the server, so that slow logins do not look like a stall.
+pub(super) struct StallSampler {
+    agent: Arc<AgentState>,
+    disk_probe: Arc<DiskWriteProbe>,
+    server: Option<ProcessHandle>,
+    connection: Option<Conn>,
+    own_seqno: Option<u64>,
+    peer_seqno: Option<u64>,
+    written_bytes: u64,
+    /// By session ID and query ID.
+    threads: BTreeMap<(u64, u64), ThreadActivity>,
+}
+
+impl StallSampler {
+    pub(super) fn new(agent: Arc<AgentState>, disk_probe: Arc<DiskWriteProbe>) -> StallSampler {
+        let threads = BTreeMap::new();
+        StallSampler {
+            agent,
+            disk_probe,
+            server: None,
+            connection: None,
+            own_seqno: None,
+            peer_seqno: None,
+            written_bytes: 0,
+            threads,
+        }
+    }
+
+    /// Returns `None` if the server is down, starting or shutting down.
+    pub(super) fn sample(&mut self) -> Result<Option<StallSample>> {
+        let agent = Arc::clone(&self.agent);
+        let (config, snapshot) = (&agent.member_config, agent.snapshot_of_any_age());
+        let observation = snapshot.as_ref().map(|snapshot| &snapshot.observation);
+        if self.server.take_if(|server| !server.is_alive()).is_some() {
+            self.connection = None;
+            return Ok(None);
+        }
+        self.server = self.server.or_else(|| find_mariadbd(&config.mariadb.defaults_file).map(|(server, _)| server));
+        let Some(server) = self.server.filter(|_| !observation.is_some_and(|o| o.is_server_starting())) else {
+            return Ok(None);
+        };
+        let wsrep = match self.query(sql::query_wsrep_status) {
+            Ok((None, _)) => return Ok(None),
+            Ok((wsrep, _)) => wsrep,
+            Err(error) => match sql::classify_error(&error) {
+                SqlProbe::Closed { .. } => return Ok(None),
+                // The observer may have kept its connection. The probes of a hung server use up all others.
+                SqlProbe::TimedOut => self.observed_status(),
+                SqlProbe::TooManyConnections if agent.stall.borrow().current.is_some() => self.observed_status(),
+                _ => return Err(to_readable_error(error)),
+            },
+        };
+        let wsrep = wsrep.map(|wsrep| wsrep.with_self_isolation(self.marker().is_set()));
+        let disk_obstacle = match observation.is_some_and(|o| o.host.is_disk_full()) {
+            true => Some(StallCause::DiskFull),
+            false => self.disk_probe.poll(&config.paths.state_dir).error.map(StallCause::DiskFault),
+        };
+        let (peer_seqno, written_bytes) = (self.highest_peer_seqno(), disk_write_bytes(server.pid));
+        let have_peers_committed = std::mem::replace(&mut self.peer_seqno, peer_seqno) != peer_seqno;
+        let has_disk_writes =
+            written_bytes.abs_diff(std::mem::replace(&mut self.written_bytes, written_bytes)) >= WORK_BYTES;
+        let has_committed = match &wsrep {
+            Some(wsrep) => std::mem::replace(&mut self.own_seqno, wsrep.last_committed) != wsrep.last_committed,
+            // A server that is too busy to answer may still commit.
+            None => have_peers_committed && disk_obstacle.is_none() && !agent.stall.borrow().is_removed(),
+        };
+        let is_writer = config.single_writer && agent.writer.may_be_open();
+        let obstacle = match &wsrep {
+            _ if disk_obstacle.is_some() => disk_obstacle,
+            None if has_disk_writes => Some(StallCause::LongStatement("a statement".into())),
+            None => Some(StallCause::Unresponsive),
+            Some(_) if has_committed => None,
+            // A joiner blocks no one. Reading the process list writes a temporary table, which the supervisor would take
+            // for progress of the state transfer.
+            Some(wsrep) if !wsrep.ready && !wsrep.is_self_isolated => None,
+            // Without the process list, a long statement cannot be told from a blocked one.
+            Some(wsrep) => self.read_activity(server, wsrep).ok().and_then(|activity| {
+                find_obstacle(&ReplicationActivity {
+                    is_ddl_in_progress: observation.is_some_and(|o| o.disk.is_ddl_in_progress()),
+                    is_being_copied: observation.is_some_and(is_being_copied),
+                    is_draining_queue: wsrep.is_self_isolated && wsrep.ready,
+                    is_writer,
+                    has_disk_writes,
+                    ..activity
+                })
+            }),
+        };
+        let is_needed = agent.latest_cluster_poll().is_some_and(|poll| is_vote_needed(&config.instance, &poll.peers));
+        Ok(Some(StallSample { wsrep, is_writer, has_committed, obstacle, is_needed }))
+    }
+
+    fn observed_status(&self) -> Option<WsrepStatus> {
+        let snapshot = self.agent.latest_snapshot().filter(|s| s.finished_at.elapsed() < STATEMENT_TIMEOUT)?;
+        snapshot.observation.wsrep.clone()
+    }
+
+    /// The value is up to ten seconds old.
+    fn highest_peer_seqno(&self) -> Option<u64> {
+        let poll = self.agent.latest_cluster_poll()?;
+        let statuses = poll.peers.iter().filter_map(PeerStatus::observation).filter_map(|o| o.wsrep.as_ref());
+        statuses.filter(|wsrep| wsrep.is_primary()).filter_map(|wsrep| wsrep.last_committed).max()
+    }
+
+    fn read_activity(&mut self, server: ProcessHandle, wsrep: &WsrepStatus) -> mysql::Result<ReplicationActivity> {
+        let is_behind = wsrep.local_recv_queue > 0 || self.lags_peer_in_view(wsrep);
+        let mut sessions = self.query(sql::query_sessions)?;
+        sessions.retain(|session| session.is_applier() || session.command != "Sleep");
+        let row_lock_query =
+            "SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'";
+        let row_lock_waiters = if is_behind { self.query(|c| c.query(row_lock_query))? } else { Vec::new() };
+        let previous = std::mem::take(&mut self.threads);
+        let mut has_worked = |session: &ProcesslistSession| {
+            // An applier has a new query ID for each event of a write set.
+            let key = (session.id, if session.is_applier() { 0 } else { session.query_id });
+            // On a kernel without these statistics, no statement is taken for blocked.
+            let Some(current) = ThreadActivity::read(server.pid, session.os_thread_id) else {
+                return session.is_applier();
+            };
+            self.threads.insert(key, current);
+            previous.get(&key).is_some_and(|earlier| current.has_worked_since(*earlier))
+        };
+        let working = sessions.iter().filter(|session| has_worked(session)).map(|session| session.id).collect();
+        Ok(ReplicationActivity { sessions, working, row_lock_waiters, is_behind, ..ReplicationActivity::default() })
+    }
+
+    /// The writer's own commits do not pass through its receive queue, so only its peers show that they are stuck.
+    fn lags_peer_in_view(&self, own: &WsrepStatus) -> bool {
+        let Some(poll) = self.agent.latest_cluster_poll().filter(|_| own.is_primary()) else { return false };
+        let mut statuses = poll.peers.iter().filter_map(PeerStatus::observation).filter_map(|o| o.wsrep.as_ref());
+        statuses.any(|peer| peer.is_same_view(own) == Some(true) && peer.last_committed > own.last_committed)
+    }
+
+    fn marker(&self) -> ServerMarker {
+        ServerMarker::isolation(&self.agent.member_config.paths.run_dir)
+    }
+
+    /// Cuts the server's Galera connections. The setting ends with the process.
+    pub(super) fn isolate(&mut self) -> Result<()> {
+        self.marker().set(self.server.context("mariadbd has exited")?.process_id())?;
+        self.set_isolated(true)
+    }
+
+    pub(super) fn rejoin(&mut self) -> Result<()> {
+        self.set_isolated(false)?;
+        self.marker().remove()
+    }
+
+    fn set_isolated(&mut self, is_isolated: bool) -> Result<()> {
+        let statement = format!("SET GLOBAL wsrep_provider_options = 'gmcast.isolate={}'", u8::from(is_isolated));
+        self.query(|c| c.query_drop(statement)).map_err(to_readable_error).context("could not set gmcast.isolate")
+    }
+
+    /// Kills the process from which the last sample was taken.
+    pub(super) fn kill_server(&self) -> Result<()> {
+        self.server.map_or(Ok(()), |server| server.send_signal(Signal::SIGKILL))
+    }
+
+    fn query<T>(&mut self, run: impl FnOnce(&mut Conn) -> mysql::Result<T>) -> mysql::Result<T> {
+        let mut connection = self.connection.take().map_or_else(|| self.connect(), Ok)?;
+        let result = run(&mut connection);
+        self.connection = matches!(result, Ok(_) | Err(mysql::Error::MySqlError(_))).then_some(connection);
+        result
+    }
+
+    fn connect(&self) -> mysql::Result<Conn> {
+        let server = &self.agent.member_config.mariadb;
+        let mut connection = sql::connect_long_lived(&server.socket, &server.admin_user, STATEMENT_TIMEOUT)?;
+        // Otherwise queries fail once the member has left.
+        connection.query_drop("SET SESSION wsrep_on = OFF")?;
+        Ok(connection)
+    }
+}
+
+fn is_being_copied(member: &Observation) -> bool {
+    let backup_task = member.host.backup_status.as_ref().and_then(|status| status.running_task);
+    backup_task == Some(BackupTask::Take) || member.process.as_ref().is_some_and(|process| process.has_sst_script)
+}

@@ -1,0 +1,202 @@
+use galera::table_test::check_all_rows;
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+
+use super::tracker::{StallCommand, StallSample, StallTracker};
+use super::*;
+use crate::fixtures::*;
+use crate::rules::leave::check_leave;
+
+fn synced(index: u32) -> Observation {
+    primary_member(index, 9, &[0, 1, 2])
+}
+
+fn stalled(observation: Observation, cause: StallCause, removal: Removal) -> Observation {
+    observation.with(|o| o.write_stall = Some(WriteStall { stalled_secs: 15, cause, removal }))
+}
+
+fn throttling(seqno: u64) -> Option<WsrepStatus> {
+    primary_member(0, seqno, &[0, 1, 2]).with_wsrep(|w| w.flow_control_requested = true).wsrep
+}
+
+// Covers: S14, H1
+#[test]
+fn member_leaves_only_if_the_others_can_continue() {
+    use RemovalRefused::*;
+    let with = |third: Observation| vec![reachable(synced(1)), reachable(third)];
+    let in_view =
+        |view: &[u32]| view.iter().filter(|n| **n != 0).map(|n| reachable(primary_member(*n, 9, view))).collect();
+    let beside_arbitrator = synced(1).with_wsrep(|w| w.incoming_addresses = "a:3306,b:3306,".into());
+    let weighted = [1, 2].map(|n| reachable(synced(n).with_wsrep(|w| w.cluster_weight = Some(102)))).to_vec();
+    let joining = synced(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining);
+    let rows = [
+        (with(synced(2)), false, Ok(()), "two healthy members"),
+        (vec![reachable(beside_arbitrator)], false, Ok(()), "a member and an arbitrator"),
+        (with(synced(2)), true, Err(Maintenance), "maintenance mode"),
+        (with(stalled(synced(2), StallCause::Unknown, Removal::Pending)), false, Err(PeersUnhealthy), "two stall"),
+        (with(synced(2).with_wsrep(|w| w.is_self_isolated = true)), false, Err(PeersUnhealthy), "one has just left"),
+        (with(synced(2).with_phase(SupervisorPhase::Stopping)), false, Err(PeersUnhealthy), "one is stopping"),
+        (with(joining), false, Err(PeersUnhealthy), "one is joining"),
+        (vec![reachable(synced(1)), unreachable_peer(2)], false, Err(PeersUnhealthy), "one may have crashed"),
+        (in_view(&[0, 1]), false, Err(Quorum), "two members"),
+        (weighted, false, Err(Quorum), "the stalled member may have the raised weight"),
+        (in_view(&[1, 2]), false, Err(NotBlocking), "Galera has already removed the member"),
+    ];
+    check_all_rows(rows, |(others, in_maintenance, expected, case)| {
+        let (stall, wsrep) = (WriteStall::default(), throttling(8));
+        let own =
+            StalledMember { name: "mysql/0", stall: &stall, wsrep: wsrep.as_ref(), is_writer: false, in_maintenance };
+        assert_eq!(check_removal(&own, &others), expected, "{case}");
+    });
+}
+
+// Covers: H6, T6
+#[test]
+fn member_leaves_only_if_clients_wait_for_it_alone() {
+    use StallCause::*;
+    let at = |seqno| primary_member(0, seqno, &[0, 1, 2]).wsrep;
+    let [idle, paused]: [fn(&mut Observation); 2] = [|_| (), |o| o.wsrep.as_mut().unwrap().flow_control_active = true];
+    let rows = [
+        (RowLock, 15, throttling(8), false, paused, true, "flow control"),
+        (Unknown, 15, throttling(9), false, paused, false, "no member has finished the write set"),
+        (RowLock, 15, at(8), false, idle, false, "a standby with a short queue"),
+        (RowLock, 15, at(8), true, idle, true, "a writer sends no flow control"),
+        (GlobalReadLock, 15, at(9), true, idle, true, "a dump on the writer"),
+        (DiskFault(String::new()), 15, at(9), false, idle, false, "a hung standby of an idle cluster"),
+        (DiskFault(String::new()), 15, None, false, idle, true, "the server hangs with its disk"),
+        (DiskFull, 5, at(9), false, idle, true, "one full disk"),
+        (DiskFull, 5, at(9), false, |o| o.host.free_bytes = Some(0), false, "all disks fill"),
+        (Unresponsive, 15, None, false, paused, true, "a hung standby"),
+        (Unresponsive, 59, None, true, idle, false, "a busy writer"),
+        (Unresponsive, 60, None, true, idle, true, "a hung writer"),
+    ];
+    check_all_rows(rows, |(cause, stalled_secs, wsrep, is_writer, change, leaves, case)| {
+        let stall = WriteStall { stalled_secs, cause, removal: Removal::Pending };
+        let own =
+            StalledMember { name: "mysql/0", stall: &stall, wsrep: wsrep.as_ref(), is_writer, in_maintenance: false };
+        assert_eq!(check_removal(&own, &[1, 2].map(|n| reachable(synced(n).with(change)))).is_ok(), leaves, "{case}");
+    });
+}
+
+#[test]
+fn no_member_stops_while_another_may_be_removed() {
+    let rows = [
+        (synced(2), StallCause::Unknown, Removal::Pending, false),
+        (synced(2), StallCause::DiskFull, Removal::Done, false),
+        (non_primary_member(2, 9, 1), StallCause::Unknown, Removal::Done, false),
+        (non_primary_member(2, 9, 1), StallCause::DiskFull, Removal::Done, true),
+        (synced(2), StallCause::DiskFull, Removal::Refused(RemovalRefused::PeersUnhealthy), true),
+    ];
+    check_all_rows(rows, |(third, cause, removal, may_stop)| {
+        let others = [reachable(synced(1)), reachable(stalled(third, cause, removal))];
+        assert_eq!(check_leave(&synced(0), &others, Default::default()).is_ok(), may_stop);
+    });
+}
+
+#[test]
+fn writes_are_suspended_only_for_a_full_member_that_stays() {
+    let rows = [
+        (StallCause::DiskFull, Removal::Refused(RemovalRefused::Quorum), true),
+        (StallCause::DiskFull, Removal::Refused(RemovalRefused::NotBlocking), false),
+        (StallCause::DiskFull, Removal::Pending, false),
+        (StallCause::DiskFull, Removal::Done, false),
+        (StallCause::RowLock, Removal::Refused(RemovalRefused::Quorum), false),
+    ];
+    check_all_rows(rows, |(cause, removal, expected)| {
+        assert_eq!(must_suspend_writes([&WriteStall { stalled_secs: 9, cause, removal }]), expected);
+    });
+}
+
+const TIMEOUT: Option<Duration> = Some(Duration::from_secs(15));
+
+fn blocked_by(cause: StallCause) -> StallSample {
+    StallSample { wsrep: throttling(8), obstacle: Some(cause), ..StallSample::default() }
+}
+
+fn isolated(obstacle: Option<StallCause>) -> StallSample {
+    let is_blocked = obstacle.is_some();
+    let wsrep = non_primary_member(0, 8, 1).with_wsrep(|w| (w.is_self_isolated, w.ready) = (true, is_blocked)).wsrep;
+    StallSample { wsrep, obstacle, ..StallSample::default() }
+}
+
+/// Takes a sample each second, and returns the first command with the seconds that have passed since `from`.
+fn first_command(
+    tracker: &mut StallTracker,
+    from: u64,
+    sample: impl Fn(u64) -> StallSample,
+) -> Option<(u64, StallCommand)> {
+    (0..900).find_map(|at| Some((at, tracker.on_sample(&sample(at), Duration::from_secs(from + at))?)))
+}
+
+#[test]
+fn timeout_runs_from_the_last_progress() {
+    use StallCause::*;
+    type SampleAt = fn(u64) -> StallSample;
+    let desynced: SampleAt = |_| {
+        let donor = synced(0).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
+        StallSample { wsrep: donor.wsrep, ..blocked_by(Unknown) }
+    };
+    let rows: [(SampleAt, _, _, _); 8] = [
+        (|_| blocked_by(RowLock), TIMEOUT, Some(15), "blocked"),
+        (|_| blocked_by(RowLock), None, None, "turned off"),
+        (|at| StallSample { has_committed: at % 14 == 0, ..blocked_by(RowLock) }, TIMEOUT, None, "slow"),
+        (|at| blocked_by(if at % 14 == 0 { LongStatement(String::new()) } else { Unknown }), TIMEOUT, None, "ALTER"),
+        (|at| blocked_by(if at <= 100 { LongStatement(String::new()) } else { Unknown }), TIMEOUT, Some(115), "hangs"),
+        (|_| blocked_by(DiskFault(String::new())), TIMEOUT, Some(5), "the disk has already hung for ten seconds"),
+        (|_| StallSample { has_committed: true, ..blocked_by(DiskFull) }, TIMEOUT, Some(5), "uses its reserve"),
+        (desynced, TIMEOUT, None, "a backup or an SST on a standby"),
+    ];
+    check_all_rows(rows, |(sample, timeout, expected, case)| {
+        let found = first_command(&mut StallTracker::new(timeout), 100, sample);
+        assert_eq!(found, expected.map(|at| (at, StallCommand::CheckRemoval)), "{case}");
+    });
+}
+
+/// Lets a stall end in a removal at second `at`.
+fn remove(tracker: &mut StallTracker, at: u64) {
+    first_command(tracker, at - 15, |_| blocked_by(StallCause::RowLock));
+    assert!(tracker.on_removal_checked(Ok(()), Duration::from_secs(at)));
+}
+
+#[test]
+fn removed_member_returns_once_it_can_apply_and_is_closed() {
+    let rows = [
+        (isolated(None), Some((10, StallCommand::Rejoin))),
+        (StallSample { is_writer: true, ..isolated(None) }, Some((60, StallCommand::RestartServer))),
+        (isolated(Some(StallCause::Unknown)), Some((60, StallCommand::RestartServer))),
+        (isolated(Some(StallCause::LongStatement(String::new()))), None),
+        (isolated(Some(StallCause::DiskFull)), None),
+        (StallSample { is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),
+        (
+            StallSample { wsrep: throttling(8).map(|w| w.with_self_isolation(true)), ..isolated(None) },
+            Some((60, StallCommand::Rejoin)),
+        ),
+    ];
+    check_all_rows(rows, |(sample, expected)| {
+        let mut tracker = StallTracker::new(TIMEOUT);
+        remove(&mut tracker, 100);
+        assert_eq!(first_command(&mut tracker, 100, |_| sample.clone()), expected);
+    });
+}
+
+// Covers: H8
+#[test]
+fn backoff_doubles_until_an_hour_passes_without_a_removal() {
+    let mut tracker = StallTracker::new(TIMEOUT);
+    for (at, backoff) in [(100, 10), (200, 20), (300, 40), (3900, 10)] {
+        remove(&mut tracker, at);
+        assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((backoff, StallCommand::Rejoin)));
+    }
+}
+
+#[test]
+fn restarted_agent_brings_a_removed_member_back() {
+    assert_eq!(first_command(&mut StallTracker::new(TIMEOUT), 0, |_| isolated(None)), Some((0, StallCommand::Rejoin)));
+}
+
+#[test]
+fn refusal_is_withdrawn_before_the_member_leaves() {
+    let mut tracker = StallTracker::new(TIMEOUT);
+    first_command(&mut tracker, 0, |_| blocked_by(StallCause::RowLock));
+    let results = [Err(RemovalRefused::PeersUnhealthy), Ok(()), Ok(())];
+    assert_eq!(results.map(|result| tracker.on_removal_checked(result, Duration::from_secs(15))), [false, false, true]);
+}

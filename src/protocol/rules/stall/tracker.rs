@@ -1,0 +1,198 @@
+//! The timers of a stall: when it is published, when the member may leave, and when it returns.
+
+use std::time::Duration;
+
+use galera::wsrep::{WsrepLocalState, WsrepStatus};
+
+use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
+
+/// Time without progress after which a stall is published.
+const PUBLISH_DELAY: Duration = Duration::from_secs(5);
+/// Time for which a statement that is making progress must have held up writes before it is published.
+const LONG_STATEMENT_DELAY: Duration = Duration::from_secs(30);
+/// Time for which a test write must hang before the disk counts as faulty.
+pub const DISK_HANG_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time without progress after which a removed server is restarted. Its sessions have been killed, so it is deadlocked.
+const RESTART_DELAY: Duration = Duration::from_secs(60);
+/// Minimum time that a member stays out. It doubles with each removal, because each one pauses writes.
+const FIRST_BACKOFF: Duration = Duration::from_secs(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(600);
+/// Time without a removal after which the backoff starts again at `FIRST_BACKOFF`.
+const BACKOFF_RESET: Duration = Duration::from_secs(3600);
+
+/// One measurement of the local server.
+#[derive(Debug, Clone, Default)]
+pub struct StallSample {
+    /// `None` if the server does not answer.
+    pub wsrep: Option<WsrepStatus>,
+    /// Whether the server may accept application writes.
+    pub is_writer: bool,
+    /// Whether the server has committed since the last sample.
+    pub has_committed: bool,
+    /// What the next commit waits for; `None` if no write is waiting.
+    pub obstacle: Option<StallCause>,
+    /// See [`super::is_vote_needed`].
+    pub is_needed: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StallCommand {
+    /// Publish the stall, poll the peers, and pass the result of [`super::check_removal`] to the tracker.
+    CheckRemoval,
+    Rejoin,
+    RestartServer,
+}
+
+/// The stall of the local member over time. All times are offsets from the same starting instant.
+#[derive(Debug, Default)]
+pub struct StallTracker {
+    /// `None` if the member never leaves.
+    timeout: Option<Duration>,
+    current: Option<TrackedStall>,
+    committed_at: Duration,
+    removed_at: Duration,
+    backoff: Duration,
+}
+
+#[derive(Debug)]
+struct TrackedStall {
+    started_at: Duration,
+    progressed_at: Duration,
+    cause: StallCause,
+    removal: Removal,
+}
+
+impl StallTracker {
+    pub fn new(timeout: Option<Duration>) -> StallTracker {
+        StallTracker { timeout, ..StallTracker::default() }
+    }
+
+    /// Returns the stall to publish.
+    pub fn stall(&self, now: Duration) -> Option<WriteStall> {
+        let TrackedStall { started_at, progressed_at, cause, removal } = self.current.as_ref()?;
+        let is_due = match cause {
+            _ if *removal == Removal::Done => true,
+            StallCause::DiskFull => true,
+            StallCause::LongStatement(_) => now >= *started_at + LONG_STATEMENT_DELAY,
+            _ => now >= *progressed_at + PUBLISH_DELAY,
+        };
+        let stalled_secs = now.saturating_sub(*started_at).as_secs();
+        is_due.then(|| WriteStall { stalled_secs, cause: cause.clone(), removal: removal.clone() })
+    }
+
+    pub fn on_sample(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
+        if sample.has_committed {
+            self.committed_at = now;
+        }
+        match sample.wsrep.as_ref().map(|wsrep| wsrep.is_self_isolated) {
+            Some(false) if self.is_removed() => self.current = None,
+            // The agent has been restarted since it removed the member.
+            Some(true) if !self.is_removed() => {
+                let cause = sample.obstacle.clone().unwrap_or_default();
+                self.current =
+                    Some(TrackedStall { started_at: now, progressed_at: now, cause, removal: Removal::Done });
+                self.removed_at = now;
+            }
+            _ => {}
+        }
+        if self.is_removed() {
+            self.on_sample_while_removed(sample, now)
+        } else {
+            self.on_sample_while_member(sample, now)
+        }
+    }
+
+    fn is_removed(&self) -> bool {
+        self.current.as_ref().is_some_and(|stall| stall.removal == Removal::Done)
+    }
+
+    fn on_sample_while_member(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
+        let previous = self.current.take();
+        let cause = sample.obstacle.clone().filter(|cause| can_block_cluster(sample, cause))?;
+        let started_at = match cause {
+            StallCause::DiskFault(_) => now.saturating_sub(DISK_HANG_TIMEOUT).max(self.committed_at),
+            _ => now,
+        };
+        let new =
+            TrackedStall { started_at, progressed_at: started_at, cause: cause.clone(), removal: Removal::Pending };
+        // Restart the timer when the cause changes to or from `DiskFull`, because a full member still commits.
+        let previous =
+            previous.filter(|stall| (stall.cause == StallCause::DiskFull) == (cause == StallCause::DiskFull));
+        let stall = self.current.insert(previous.unwrap_or(new));
+        stall.progressed_at = stall.progressed_at.min(started_at);
+        if matches!(cause, StallCause::LongStatement(_)) {
+            (stall.cause, stall.progressed_at) = (cause, now);
+            stall.removal = Removal::Refused(RemovalRefused::Progressing);
+            return None;
+        }
+        if matches!(stall.cause, StallCause::LongStatement(_)) {
+            // A statement can pause for a moment, for example for an fsync.
+            if now < stall.progressed_at + PUBLISH_DELAY {
+                return None;
+            }
+            (stall.started_at, stall.removal) = (stall.progressed_at, Removal::Pending);
+        }
+        stall.cause = cause;
+        let Some(timeout) = self.timeout else {
+            stall.removal = Removal::Refused(RemovalRefused::Disabled);
+            return None;
+        };
+        let timeout = if stall.cause == StallCause::DiskFull { PUBLISH_DELAY } else { timeout.max(PUBLISH_DELAY) };
+        (now >= stall.progressed_at + timeout).then_some(StallCommand::CheckRemoval)
+    }
+
+    fn on_sample_while_removed(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
+        let stall = self.current.as_mut()?;
+        let has_disk_fault = sample.obstacle.as_ref().is_some_and(StallCause::is_disk);
+        let is_progressing = sample.has_committed || matches!(sample.obstacle, Some(StallCause::LongStatement(_)));
+        // The loss of quorum is the last event in the queue, and clears `wsrep_ready`.
+        let has_applied_all = sample.wsrep.as_ref().is_some_and(|wsrep| !wsrep.ready && wsrep.local_recv_queue == 0);
+        let can_rejoin = has_applied_all && !sample.is_writer && sample.obstacle.is_none();
+        // A restart does not repair a disk.
+        if has_disk_fault || is_progressing || can_rejoin {
+            stall.progressed_at = now;
+        }
+        if sample.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) {
+            // If this lasts, an agent has died between changing its marker file and `gmcast.isolate`. Clear both.
+            (now >= self.removed_at + RESTART_DELAY).then_some(StallCommand::Rejoin)
+        } else if can_rejoin {
+            (sample.is_needed || now >= self.removed_at + self.backoff).then_some(StallCommand::Rejoin)
+        } else {
+            (now >= stall.progressed_at + RESTART_DELAY).then_some(StallCommand::RestartServer)
+        }
+    }
+
+    /// Returns whether the member leaves now. A peer may have begun to stop because this member published `Refused`, so
+    /// the member then publishes `Pending` and polls again before it leaves.
+    pub fn on_removal_checked(&mut self, result: Result<(), RemovalRefused>, now: Duration) -> bool {
+        let Some(stall) = &mut self.current else { return false };
+        stall.removal = match (result, &stall.removal) {
+            (Err(reason), _) => Removal::Refused(reason),
+            (Ok(()), Removal::Refused(_)) => Removal::Pending,
+            (Ok(()), _) => Removal::Done,
+        };
+        if stall.removal == Removal::Done {
+            let previous = if now < self.removed_at + BACKOFF_RESET { self.backoff } else { Duration::ZERO };
+            self.backoff = (2 * previous).clamp(FIRST_BACKOFF, MAX_BACKOFF);
+            (self.removed_at, stall.progressed_at) = (now, now);
+        }
+        stall.removal == Removal::Done
+    }
+
+    /// Forgets the stall of a server that has exited. The supervisor has its own backoff for restarts.
+    pub fn on_server_down(&mut self, now: Duration) {
+        (self.current, self.committed_at) = (None, now);
+    }
+}
+
+/// Returns whether clients can come to wait for the member. A joiner or a desynced member sends no flow control.
+fn can_block_cluster(sample: &StallSample, cause: &StallCause) -> bool {
+    let is_awaited = |wsrep: &WsrepStatus| match wsrep.local_state {
+        _ if !wsrep.is_primary() => false,
+        WsrepLocalState::Synced | WsrepLocalState::Joined => true,
+        WsrepLocalState::Donor => sample.is_writer || cause.is_disk() || wsrep.flow_control_requested,
+        _ => false,
+    };
+    let is_stalled = *cause == StallCause::DiskFull || !sample.has_committed;
+    is_stalled && sample.wsrep.as_ref().is_none_or(is_awaited)
+}

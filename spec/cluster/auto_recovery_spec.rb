@@ -225,6 +225,21 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect_nothing_lost
     end
 
+    it 'restarts a component without quorum instead of promoting it if one of its members is behind' do
+      lagging_server = lab.mariadbd(1)
+      lab.isolate(1)
+      wait('mysql/1 to lose quorum') { wsrep(1, 'cluster_status') == 'non-Primary' && synced?(2, cluster_size: '2') }
+      write(2, 'while mysql/1 was cut off')
+      lab.vm(0).power_off
+      wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
+      lab.heal
+      wait('the survivors to form a component') { wsrep(2, 'cluster_size') == '2' }
+      lab.power_on(0)
+      wait_healthy(limit: 120)
+      expect(lab.mariadbd(1)).not_to eq(lagging_server)
+      expect_nothing_lost
+    end
+
     # Covers: H7, S4
     it 'promotes the survivor in place when the other two crash and lose their saved views', :gate do
       survivor = lab.mariadbd(2)

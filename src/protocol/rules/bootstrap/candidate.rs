@@ -91,8 +91,8 @@ fn ineligible_member_ahead(candidates: &[BootstrapCandidate], highest: u64) -> B
     )
 }
 
-/// Chooses the bootstrap method: `Promote` if the chosen member's `mariadbd` is running in a group, and otherwise
-/// `Bootstrap`, for which all servers must be stopped.
+/// Chooses the bootstrap method: `Promote` if the chosen member's `mariadbd` is running in a component in which
+/// no member is behind, and otherwise `Bootstrap`, for which all servers must be stopped.
 pub(super) fn choose_promote_or_bootstrap(
     evidence: &BootstrapEvidence,
     chosen: &Observation,
@@ -103,13 +103,18 @@ pub(super) fn choose_promote_or_bootstrap(
         // pc.bootstrap promotes the member's whole component. Members outside it must be known to lack quorum. They are
         // fenced and not ahead, so they merge when they reconnect. Only a majority leaves them out, because two
         // coordinators cannot find two of those.
-        let is_only_component = component_of(chosen, &running).len() == running.len();
+        let component = component_of(chosen, &running);
+        let is_only_component = component.len() == running.len();
         let outnumbers_rest = is_in_majority_component(evidence, chosen) && running.iter().all(|o| o.is_non_primary());
-        return if is_only_component || outnumbers_rest {
-            Ok(BootstrapMethod::Promote)
-        } else {
-            Err(BootstrapRefused::Partitioned(member_names(&running)))
-        };
+        if !is_only_component && !outnumbers_rest {
+            return Err(BootstrapRefused::Partitioned(member_names(&running)));
+        }
+        // Galera does not continue from the member that gets pc.bootstrap, but from the most advanced one that was Joined
+        // in its last primary component. If `chosen` was still a joiner, that can be a member that lacks commits.
+        let seqno = |o: &Observation| o.wsrep.as_ref().map(|wsrep| wsrep.last_committed);
+        if component.iter().all(|o| seqno(o) >= seqno(chosen)) {
+            return Ok(BootstrapMethod::Promote);
+        }
     }
     require_all_stopped_for_bootstrap(evidence)
 }

@@ -467,7 +467,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
 
 // Covers: H7, S4
 #[test]
-fn running_member_is_promoted_in_place_unless_another_is_ahead() {
+fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
     let rows = [
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(live_non_primary(2, 9, &[2]))],
@@ -485,8 +485,8 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
                 reachable(live_non_primary(1, 10, &[0, 1, 2])),
                 reachable(live_non_primary(2, 9, &[0, 1, 2])),
             ],
-            "EveryMemberSeen mysql/1, promoted",
-            "all run in one component: the most advanced is promoted",
+            "EveryMemberSeen mysql/1",
+            "after a promotion, Galera could continue from a member that is behind",
         ),
         (
             vec![

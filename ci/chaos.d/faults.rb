@@ -2,6 +2,7 @@
 
 require_relative 'triggered_fault'
 require_relative 'disk'
+require_relative '../lab.d/stalls'
 
 module Chaos
 
@@ -100,6 +101,12 @@ module Chaos
 
     # Blocks the targets' appliers, so that flow control holds back the writer's commits.
     def table_lock(item) = on_targets(item) { |i| @lab.sql(member_name(i), "LOCK TABLES chaos.numbers WRITE; DO SLEEP(#{item.for})") if up?(i) }
+
+    # Runs one of Lab::Stalls. Those that need a second member write through the one before the target.
+    def during_stall(item, &block)
+      members = [item.on.first, *(item.on.first - 1 if %w[applier_deadlock small_mtu].include?(item.how))].map { |i| member_name(i) }
+      Lab::Stalls.new(@lab, database: 'chaos').public_send(item.how, *members, &block)
+    end
 
     # Limits mariadbd's address space to its current size plus `how` KiB, so that allocations fail.
     def during_memory(item)

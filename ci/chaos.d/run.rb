@@ -53,7 +53,7 @@ module Chaos
       check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
       @workload.stop
       @transactions&.stop
-      @failures.concat(@transactions.failures) if transactions && @seconds
+      @failures.concat(@transactions.failures(may_be_read_only: @schedule.items.any? { |item| item.how == 'full_disk' })) if transactions && @seconds
       @failures.concat(@invariants.check(data_abandoned: @operator.abandoned.any?).failures) if @seconds
       @failures.concat(@operator.refusals)
       @failures.concat(@backup_check.failures) if backups && @failures.empty?

@@ -43,11 +43,11 @@ module Chaos
     def writer_changes = committed.select { |t| t.appends.any? }.sort_by(&:ended).each_cons(2).count { |a, b| a.member != b.member }
 
     # Returns one line for each kind of anomaly. The clients must have stopped.
-    def failures
+    def failures(may_be_read_only:)
       lists = rows("SELECT k, v FROM chaos.lists WHERE v <> ''").to_h { |key, list| [Integer(key), list.split] }
       found = HistoryCheck.new(@history, lists).anomalies
       rows('SELECT series, n FROM chaos.numbers GROUP BY 1, 2 HAVING COUNT(*) > 1').each { |series, n| found["two holders of the #{series} lock"] << "number #{n}" }
-      found['a write was refused as read-only'] << "#{@errors['ERROR 1290']} times" if @errors.key?('ERROR 1290')
+      found['a write was refused as read-only'] << "#{@errors['ERROR 1290']} times" if @errors.key?('ERROR 1290') && !may_be_read_only
       found.map { |name, examples| "#{name} (#{examples.size}): #{examples.first(3).join('; ')}" }
     end
 

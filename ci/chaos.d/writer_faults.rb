@@ -10,6 +10,18 @@ module Chaos
     DISTURBANCES = { 'kill' => [3, %w[galera-agent], 0], 'freeze' => [2, %w[galera-agent], 2..12], 'table-lock' => [4, nil, 3..8],
                      'proxy-link' => [6, %w[peer one one-and-peer cross both], 3..24] }.freeze
 
+    STALLS = { 'stall' => [1, %w[table_lock global_read_lock import_deadlock applier_deadlock crash_rollback full_disk hung_disk small_mtu], 25..35] }.freeze
+
+    # The schedules of `--stalls`: a member blocks the others, and another fault strikes at about the time when it leaves.
+    def self.draw_stall(seed)
+      random = Random.new(seed)
+      target = -> { %w[writer standby].sample(random: random) }
+      stall = item(random, STALLS, 1, target.call)
+      stall.on = ['standby'] if %w[applier_deadlock small_mtu].include?(stall.how)
+      Schedule.new([stall, item(random, MOVES.slice('move', 'kill', 'split').merge(DISTURBANCES.except('kill')), random.rand(10..28), target.call),
+                    item(random, DISTURBANCES.slice('kill'), random.rand(17..35), target.call)])
+    end
+
     def self.draw(seed)
       random = Random.new(seed)
       moves = Array.new(5) { |n| item(random, MOVES, 1 + 8 * n + random.rand(3), 'writer') }

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../lab.d/stalls'
 require_relative 'sysbench'
 
 module Bench
@@ -9,6 +10,9 @@ module Bench
                'crash-other' => 'Crash of a non-writer', 'crash-writer' => 'Crash of the writer',
                'power-other' => 'Power loss of a non-writer', 'power-writer' => 'Power loss of the writer',
                'replace' => 'Replacement of a non-writer, with an SST' }.freeze
+    STALLS = { 'table-lock' => 'Table lock on a standby', 'read-lock' => 'Global read lock on the writer', 'import' => 'Import deadlock on the writer',
+               'appliers' => 'Applier deadlock on a standby', 'hung-disk' => 'Hung disk on the writer', 'full-disk' => 'Full disk on a standby',
+               'rollback' => 'Crash of a standby in a large transaction', 'mtu' => 'A standby drops large packets' }.freeze
     # The events that depend on the suspect timeout. By default, the fast profile runs only these.
     POWER_EVENTS = %w[power-other power-writer].freeze
     # Seconds that a measurement continues after all members are Synced, to include the proxy's reaction.
@@ -23,13 +27,19 @@ module Bench
       workload = @sysbench_rate ? "sysbench at #{@sysbench_rate} transactions/s" : 'no other load'
       puts "Longest write pause in seconds, #{@members} members, #{workload}: median (maximum) of #{@runs} runs"
       results = @columns.to_h { |column| [column, measure_column(column)] }
-      rows = EVENTS.slice(*results.values.flat_map(&:keys)).map do |event, title|
-        [title, *@columns.map { |column| format_cell(event, results[column][event], (results.dig('baseline', event) unless column == 'baseline')) }]
+      rows = EVENTS.merge(STALLS).slice(*results.values.flat_map(&:keys)).map do |event, title|
+        [title, *@columns.map { |column| format_cell(event, results[column][event], baseline_for(results, column, event)) }]
       end
       Bench.print_table(['Event', *@columns], rows)
     end
 
     private
+
+    # A stall is compared with the loss of a VM, because Galera alone would never end it.
+    def baseline_for(results, column, event)
+      return results.dig(column, 'power-other') if STALLS.key?(event)
+      results.dig('baseline', event) unless column == 'baseline'
+    end
 
     # Returns the LedgerWriter::Stats of all runs, by event.
     def measure_column(column)
@@ -68,6 +78,23 @@ module Bench
       when 'power-other' then power_cycle(cluster, client, other)
       when 'power-writer' then power_cycle(cluster, client, writer)
       when 'replace' then @lab.recreate(other, drain: true, lose_disk: true)
+      else cause_stall(cluster, client, event, writer, other)
+      end
+    end
+
+    # Each fault lasts until writes have resumed without the member.
+    def cause_stall(cluster, client, event, writer, other)
+      stalls = Lab::Stalls.new(@lab)
+      without = ->(member) { proc { cluster.wait_until_settled(cluster.members - [member]) && client.wait_for_writes } }
+      case event
+      when 'table-lock' then stalls.table_lock(other, &without[other])
+      when 'read-lock' then stalls.global_read_lock(writer, &without[writer])
+      when 'import' then stalls.import_deadlock(writer, &without[writer])
+      when 'appliers' then stalls.applier_deadlock(other, writer, &without[other])
+      when 'hung-disk' then stalls.hung_disk(writer, &without[writer])
+      when 'full-disk' then stalls.full_disk(other, &without[other])
+      when 'mtu' then stalls.small_mtu(other, writer, &without[other])
+      when 'rollback' then stalls.crash_rollback(other) { |write| cluster.wait_until_settled && cluster.sql(write, on: writer) }
       end
     end
 

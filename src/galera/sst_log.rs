@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Parts of the messages with which the SST script and `mariadb-backup` report that they, or the other side, were stopped.
-const CONSEQUENCES: [&str; 13] = [
+/// Parts of the messages that only show that the SST script, `mariadb-backup` or the other side was stopped.
+const CONSEQUENCES: [&str; 14] = [
+    " started on ",
     "data from",
     "data to joiner",
     "without creating magic file",
@@ -43,6 +44,10 @@ pub fn last_sst_failure(error_log: &str, read_tool_log: impl FnOnce(&str) -> Str
     let (mut running, mut failure) = (None, None);
     for message in error_log.lines().filter_map(|line| line.strip_prefix("WSREP_SST: ")) {
         if message.contains(" started on ") {
+            // A joiner that learns of its donor's failure aborts, which can kill the script before it logs anything.
+            if running == Some(SstRole::Joiner) {
+                failure = Some((SstRole::Joiner, message));
+            }
             running = Some(if message.contains(" on donor") { SstRole::Donor } else { SstRole::Joiner });
         } else if message.contains(" completed on ") {
             (running, failure) = (None, None);
@@ -86,6 +91,7 @@ mod tests {
             (vec![donor, tool_failed, cleanup], corrupt, Some((SstRole::Donor, Some(corrupt)))),
             (vec![donor, tool_failed], "[01] Error: xb_stream_write_data() failed", Some((SstRole::Donor, None))),
             (vec![joiner, "[ERROR] xtrabackup_checkpoints missing", joiner], "", Some((SstRole::Joiner, None))),
+            (vec![joiner, joiner], "", Some((SstRole::Joiner, None))),
             (vec![joiner, "[ERROR] Move failed", cleanup], "", Some((SstRole::Joiner, Some("Move failed")))),
             (vec![joiner, cleanup, joiner, "[INFO] mariabackup SST completed on joiner"], "", None),
         ];

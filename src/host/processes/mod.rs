@@ -423,9 +423,10 @@ pub fn disk_io_bytes(pid: i32) -> u64 {
     sum_io_counters(pid, &["read_bytes", "write_bytes"])
 }
 
-/// Returns the bytes that a process has written to block devices.
+/// Returns a wrapping count of the bytes that a process has written to block devices. Excludes files that were deleted
+/// before they reached the disk, such as the temporary table of each query of the process list.
 pub fn disk_write_bytes(pid: i32) -> u64 {
-    sum_io_counters(pid, &["write_bytes"])
+    sum_io_counters(pid, &["write_bytes"]).wrapping_sub(sum_io_counters(pid, &["cancelled_write_bytes"]))
 }
 
 /// How much a thread has run, from `/proc/PID/task/TID/schedstat`.

@@ -338,7 +338,13 @@ fn at_most_one_member_writes() {
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn at_most_one_member_writes_with_more_faults() {
-    [(2, 3), (3, 2)].into_iter().for_each(|(size, max_faults)| assert_properties(size, max_faults));
+    assert_properties(2, 3);
+}
+
+#[test]
+#[ignore = "run by ci/test model"]
+fn exhaustive_at_most_one_of_three_members_writes_with_two_faults() {
+    assert_properties(3, 2);
 }
 
 #[test]

@@ -42,7 +42,7 @@ pub struct DiskProbeResult {
 
 impl DiskWriteProbe {
     /// Interval between test writes. An fsync every second would add noticeable load.
-    const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+    const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 
     pub fn with_fsync() -> DiskWriteProbe {
         DiskWriteProbe { fsync: true, state: Mutex::default() }
@@ -57,7 +57,7 @@ impl DiskWriteProbe {
             let spawned = std::thread::Builder::new().name("disk".into()).spawn(move || probe.write_probe_file(&dir));
             state.write_started_at = spawned.is_ok().then(Instant::now);
         }
-        let stale = state.last_success.is_some_and(|(at, _)| at.elapsed() > 3 * DiskWriteProbe::PROBE_INTERVAL);
+        let stale = state.last_success.is_some_and(|(at, _)| at.elapsed() > 5 * DiskWriteProbe::PROBE_INTERVAL);
         let hung_for =
             state.write_started_at.map(|since| since.elapsed()).filter(|elapsed| *elapsed > DISK_HANG_TIMEOUT);
         let fault = hung_for.map(|elapsed| format!("a test write has been hanging for {} s", elapsed.as_secs()));

@@ -141,7 +141,7 @@ fn timeout_runs_from_the_last_progress() {
         (|at| StallSample { has_committed: at % 14 == 0, ..blocked_by(RowLock) }, TIMEOUT, None, "slow"),
         (|at| blocked_by(if at % 14 == 0 { LongStatement(String::new()) } else { Unknown }), TIMEOUT, None, "ALTER"),
         (|at| blocked_by(if at <= 100 { LongStatement(String::new()) } else { Unknown }), TIMEOUT, Some(115), "hangs"),
-        (|_| blocked_by(DiskFault(String::new())), TIMEOUT, Some(5), "the disk has already hung for ten seconds"),
+        (|_| blocked_by(DiskFault(String::new())), TIMEOUT, Some(0), "the disk has hung since the last commit"),
         (|_| StallSample { has_committed: true, ..blocked_by(DiskFull) }, TIMEOUT, Some(5), "uses its reserve"),
         (desynced, TIMEOUT, None, "a backup or an SST on a standby"),
     ];

@@ -12,6 +12,8 @@ const PUBLISH_DELAY: Duration = Duration::from_secs(5);
 const LONG_STATEMENT_DELAY: Duration = Duration::from_secs(30);
 /// Time for which a test write must hang before the disk counts as faulty.
 pub const DISK_HANG_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for which a disk can already have hung when the next test write starts and is sampled.
+const DISK_DETECTION_DELAY: Duration = Duration::from_secs(5);
 /// Time without progress after which a removed server is restarted. Its sessions have been killed, so it is deadlocked.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
 /// Minimum time that a member stays out. It doubles with each removal, because each one pauses writes.
@@ -81,7 +83,8 @@ impl StallTracker {
     }
 
     pub fn on_sample(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
-        if sample.has_committed {
+        // The commits of a server that does not answer are inferred from its peers, and may be ten seconds old.
+        if sample.has_committed && sample.wsrep.is_some() {
             self.committed_at = now;
         }
         match sample.wsrep.as_ref().map(|wsrep| wsrep.is_self_isolated) {
@@ -110,7 +113,9 @@ impl StallTracker {
         let previous = self.current.take();
         let cause = sample.obstacle.clone().filter(|cause| can_block_cluster(sample, cause))?;
         let started_at = match cause {
-            StallCause::DiskFault(_) => now.saturating_sub(DISK_HANG_TIMEOUT).max(self.committed_at),
+            StallCause::DiskFault(_) => {
+                now.saturating_sub(DISK_HANG_TIMEOUT + DISK_DETECTION_DELAY).max(self.committed_at)
+            }
             _ => now,
         };
         let new =

@@ -144,7 +144,8 @@ enum AttemptStep {
     Precheck,
     PreBootstrap(Box<BootstrapProof>),
     Repoll {
-        is_promotion: bool,
+        /// The member to promote in place; `None` for a bootstrap.
+        promoted: Option<String>,
     },
     StopMembers(MemberStopTracker),
     Decide,
@@ -397,7 +398,9 @@ impl BootstrapAttempt {
             }
             AttemptStep::PreBootstrap(proof) => {
                 self.renewal_due = true;
-                AttemptStep::Repoll { is_promotion: proof.method() == BootstrapMethod::Promote }
+                AttemptStep::Repoll {
+                    promoted: (proof.method() == BootstrapMethod::Promote).then(|| proof.member().to_owned()),
+                }
             }
             AttemptStep::StopMembers(stopping) => AttemptStep::StopMembers(stopping.on_command_sent(None)),
             AttemptStep::Bootstrap(sequence, new_cluster) => match sequence.on_command_sent(context.now) {
@@ -457,19 +460,24 @@ impl BootstrapAttempt {
     fn on_poll(&mut self, step: AttemptStep, peers: &[PeerStatus], context: &CoordinatorContext) -> AttemptStep {
         match step {
             AttemptStep::Precheck => self.precheck(peers, context),
-            // A promotion in place stops no member.
-            AttemptStep::Repoll { is_promotion: true } => self.decide_bootstrap(peers, context),
+            AttemptStep::Repoll { promoted: Some(member) } => {
+                let outside = self.members_cut_off_from(&member, peers, context);
+                MemberStopTracker::new(&outside, peers, context).filter(|_| !has_primary_component(peers)).map_or_else(
+                    || self.decide_bootstrap(peers, context),
+                    |stopping| AttemptStep::StopMembers(stopping.limited_to(outside)),
+                )
+            }
             // A primary component may have formed while this coordinator was paused or slow. It serves clients and must
             // not be stopped.
             AttemptStep::Repoll { .. }
             | AttemptStep::StopMembers(_)
             | AttemptStep::AbortJoint(_)
             | AttemptStep::BootstrapAlone(_)
-                if primary_member_names(peers).is_some() =>
+                if has_primary_component(peers) =>
             {
                 self.precheck(peers, context)
             }
-            AttemptStep::Repoll { is_promotion: false } => {
+            AttemptStep::Repoll { promoted: None } => {
                 MemberStopTracker::new(&self.members_to_stop(peers, context), peers, context)
                     .map_or_else(|| self.decide_bootstrap(peers, context), AttemptStep::StopMembers)
             }
@@ -566,7 +574,11 @@ impl BootstrapAttempt {
         peers: &[PeerStatus],
         context: &CoordinatorContext,
     ) -> AttemptStep {
-        let joint = (self.allow_joint && all_arbitrators_stopped(context.cluster, peers))
+        // Members that are promoted with the chosen one learn the epoch from the first view. A waiting joiner would replace
+        // that view before they have seen it.
+        let running = peers.iter().filter_map(PeerStatus::observation).filter(|o| o.is_non_primary()).count();
+        let promotes_several = proof.method() == BootstrapMethod::Promote && running > 1;
+        let joint = (self.allow_joint && !promotes_several && all_arbitrators_stopped(context.cluster, peers))
             .then_some((self.operation_id, context.gcomm_uuids));
         match BootstrapSequence::from_proof(
             &proof,
@@ -652,10 +664,31 @@ impl BootstrapAttempt {
             .collect()
     }
 
+    /// Returns the fenced members that run outside the component of `promoted`.
+    fn members_cut_off_from(&self, promoted: &str, peers: &[PeerStatus], context: &CoordinatorContext) -> Vec<usize> {
+        let observations: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
+        let Some(promoted) = observations.iter().find(|o| o.member.name == promoted && o.is_non_primary()) else {
+            return Vec::new();
+        };
+        let component = component_of(promoted, &observations);
+        let is_cut_off = |o: &Observation| {
+            o.is_running_and_not_inconsistent()
+                && o.is_non_primary()
+                && component.iter().all(|other| other.member != o.member)
+        };
+        let observation_of = |member: &usize| find_peer(context.cluster, peers, *member)?.observation();
+        self.fenced.iter().copied().filter(|member| observation_of(member).is_some_and(is_cut_off)).collect()
+    }
+
     fn is_excluded(&self, member: usize, context: &CoordinatorContext) -> bool {
         let name = context.cluster.members.get(member).map(|m| m.name.as_str());
         self.force.as_ref().zip(name).is_some_and(|(force, name)| force.accepts_loss_of(name))
     }
+}
+
+/// Returns whether any member is primary, also in a split brain.
+fn has_primary_component(peers: &[PeerStatus]) -> bool {
+    !matches!(find_primary_components(peers.iter().filter_map(PeerStatus::observation)), PrimaryComponents::None)
 }
 
 /// Returns the members of the primary component, if exactly one exists.

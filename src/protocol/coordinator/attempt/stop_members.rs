@@ -14,6 +14,8 @@ pub(super) struct MemberStopTracker {
     /// Highest total of the members' position recovery progress counters seen so far.
     recovery_progress: u64,
     pending: Vec<usize>,
+    /// Before a promotion, the only members that stop.
+    limited_to: Option<Vec<usize>>,
     /// Members still to be sent a stop command in the current round.
     recipients: Option<MemberQueue>,
     last_sent_at: Duration,
@@ -37,7 +39,12 @@ impl MemberStopTracker {
             recipients,
             last_sent_at: context.now,
             last_refusal: None,
+            limited_to: None,
         })
+    }
+
+    pub(super) fn limited_to(self, members: Vec<usize>) -> MemberStopTracker {
+        MemberStopTracker { limited_to: Some(members), ..self }
     }
 
     pub(super) fn pending_members(&self) -> &[usize] {
@@ -65,7 +72,7 @@ impl MemberStopTracker {
         peers: &[PeerStatus],
         context: &CoordinatorContext,
     ) -> Result<Option<MemberStopTracker>, BootstrapFailure> {
-        let pending = members_not_stopped(fenced, peers, context);
+        let pending = members_not_stopped(self.limited_to.as_deref().unwrap_or(fenced), peers, context);
         if pending.is_empty() {
             return Ok(None);
         }

@@ -110,6 +110,16 @@ fn poll_synced(members: &[u32]) -> CommandResult {
 }
 
 #[test]
+fn no_member_is_stopped_in_a_split_brain() {
+    let mut harness = CoordinatorHarness::new(None);
+    let done = || CommandResult::Done;
+    harness.feed([done(), done(), done(), all_down(), done(), done()]);
+    let members = [primary_member(0, 9, &[0]), primary_member(1, 9, &[1]), down_member(2, 8)];
+    let next = harness.feed([CommandResult::Polled(members.map(|o| fenced_peer(OPERATION_ID, o)).into())]);
+    assert!(next[0].starts_with("NoProof(SplitBrain"), "{next:?}");
+}
+
+#[test]
 fn proven_bootstrap_runs_each_step_in_order() {
     let mut harness = CoordinatorHarness::new(None);
     harness.coordinator = harness.coordinator.without_joint_bootstrap();

@@ -100,13 +100,14 @@ pub(super) fn choose_promote_or_bootstrap(
     let running: Vec<&Observation> =
         evidence.reachable.iter().filter(|o| o.is_running_and_not_inconsistent()).copied().collect();
     if chosen.is_running_and_not_inconsistent() {
-        // pc.bootstrap promotes the member's whole component. Members outside it must be known to lack quorum. They are
-        // fenced and not ahead, so they merge when they reconnect. Only a majority leaves them out, because two
-        // coordinators cannot find two of those.
+        // pc.bootstrap promotes the member's whole component. Only a majority leaves other running members out, because two
+        // coordinators cannot find two of those. The coordinator stops them first: Galera would merge them, and send them
+        // commits of an epoch that they do not know.
         let component = component_of(chosen, &running);
         let is_only_component = component.len() == running.len();
         let outnumbers_rest = is_in_majority_component(evidence, chosen) && running.iter().all(|o| o.is_non_primary());
-        if !is_only_component && !outnumbers_rest {
+        let can_stop_rest = outnumbers_rest && !matches!(evidence.fence_check, FenceCheck::RequireFencedBy(_));
+        if !is_only_component && !can_stop_rest {
             return Err(BootstrapRefused::Partitioned(member_names(&running)));
         }
         // Galera does not continue from the member that gets pc.bootstrap, but from the most advanced one that was Joined

@@ -21,6 +21,8 @@ use crate::types::position_status::PositionStatus;
 /// This exceeds `evs.inactive_timeout` and the 10 s within which Galera merges components automatically. A sole
 /// survivor does not wait, because it has no peer to merge with.
 pub const STABLE_VIEW_SECS: u64 = 20;
+/// The same, if every member has reported that it lacks quorum, so that only a merge remains to be waited for.
+const MERGE_SECS: u64 = 10;
 
 /// The action, if any, that the cluster needs in order to have a primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +79,7 @@ pub enum BusyMemberActivity {
     SupervisorBusy(String, String),
     /// The member's `mariadbd` was serving but does not respond to SQL, so it may still be primary.
     Unresponsive(String),
-    /// The member lost quorum less than [`STABLE_VIEW_SECS`] ago, and Galera may still merge it automatically.
+    /// The member has just lost quorum, and Galera may still merge it automatically.
     RecentlyLostQuorum(String),
 }
 
@@ -92,10 +94,7 @@ impl fmt::Display for BusyMemberActivity {
                 write!(f, "mariadbd on {name} was serving but does not respond to SQL: it may be primary")
             }
             BusyMemberActivity::RecentlyLostQuorum(name) => {
-                write!(
-                    f,
-                    "{name} lost its quorum less than {STABLE_VIEW_SECS} s ago, and Galera may merge automatically"
-                )
+                write!(f, "{name} has just lost its quorum, and Galera may merge automatically")
             }
         }
     }
@@ -132,8 +131,12 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
     {
         return BootstrapPlan::Wait(BootstrapWaitReason::PcRecovery(members));
     }
-    let is_sole_survivor = observations().filter(|o| o.is_non_primary()).count() == 1;
-    let busy: Vec<BusyMemberActivity> = observations().filter_map(|o| busy_reason(o, is_sole_survivor)).collect();
+    let stable_view_secs = match observations().filter(|o| o.is_non_primary()).count() {
+        1 => 0,
+        count if count == cluster.members.len() => MERGE_SECS,
+        _ => STABLE_VIEW_SECS,
+    };
+    let busy: Vec<BusyMemberActivity> = observations().filter_map(|o| busy_reason(o, stable_view_secs)).collect();
     if !busy.is_empty() {
         return BootstrapPlan::Wait(BootstrapWaitReason::MembersBusy(busy));
     }
@@ -156,7 +159,7 @@ fn is_pc_recovery_stuck(peers: &[PeerStatus], members: &[String]) -> bool {
     })
 }
 
-fn busy_reason(observation: &Observation, is_sole_survivor: bool) -> Option<BusyMemberActivity> {
+fn busy_reason(observation: &Observation, stable_view_secs: u64) -> Option<BusyMemberActivity> {
     let supervisor = observation.supervisor.status()?;
     let name = || observation.member.name.clone();
     if observation.retries_position_recovery_soon() {
@@ -169,9 +172,7 @@ fn busy_reason(observation: &Observation, is_sole_survivor: bool) -> Option<Busy
         | SupervisorPhase::Starting
         | SupervisorPhase::Stopping => Some(BusyMemberActivity::SupervisorBusy(name(), supervisor.detail.clone())),
         SupervisorPhase::Serving if observation.wsrep.is_none() => Some(BusyMemberActivity::Unresponsive(name())),
-        SupervisorPhase::Serving
-            if !is_sole_survivor && supervisor.view_age_secs.is_none_or(|s| s < STABLE_VIEW_SECS) =>
-        {
+        SupervisorPhase::Serving if supervisor.view_age_secs.unwrap_or(0) < stable_view_secs => {
             Some(BusyMemberActivity::RecentlyLostQuorum(name()))
         }
         SupervisorPhase::Serving | SupervisorPhase::Waiting | SupervisorPhase::Fenced => None,
@@ -339,7 +340,7 @@ mod tests {
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(two(1, 5)), reachable(two(2, 5))],
-                "wait: mysql/1 lost its quorum",
+                "wait: mysql/1 has just lost its quorum",
                 "Galera may still regain quorum",
             ),
             (
@@ -408,6 +409,18 @@ mod tests {
             expected_joiners(&cluster_of_size(3), &[reachable(pair(0)), reachable(pair(1)), unreachable_peer(2)])
                 .is_empty()
         );
+    }
+
+    #[test]
+    fn promotion_waits_less_once_every_member_has_lost_quorum() {
+        check_all_rows([(3, 9, true), (3, 10, false), (2, 10, true), (2, 20, false)], |(running, age, waits)| {
+            let peers = [0, 1, 2].map(|n| match n < running {
+                true => reachable(non_primary_member(n, 9, 2).with_phase(SupervisorPhase::Serving).with_view_age(age)),
+                false => reachable(down_member(n, 9)),
+            });
+            let plan = plan_bootstrap(&cluster_of_size(3), &peers);
+            assert_eq!(matches!(plan, BootstrapPlan::Wait(BootstrapWaitReason::MembersBusy(_))), waits, "{plan:?}");
+        });
     }
 
     #[test]

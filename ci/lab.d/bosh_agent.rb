@@ -51,10 +51,10 @@ class Lab
     # Unmonitors all services, then runs the drain scripts in parallel. As in BOSH, stdout must be exactly one integer,
     # and the exit status is then ignored. A negative integer means "wait that many seconds and call me again".
     # `job_change` is "job_changed" for an update or restart on the same VM, and "job_shutdown" otherwise.
-    def drain(job_change = 'job_shutdown')
+    def drain(job_change = 'job_shutdown', resize: false)
       unmonitor
       draining = jobs.select { |j| script?(j, 'drain') }
-      draining.map { |j| Thread.new { drain_job(j, job_change, draining.size) }.tap { |thread| thread.report_on_exception = false } }.map(&:value).join
+      draining.map { |j| Thread.new { drain_job(j, job_change, draining.size, resize) }.tap { |thread| thread.report_on_exception = false } }.map(&:value).join
     end
 
     def unmonitor = services.each { |s| monit('unmonitor', s) }
@@ -132,8 +132,8 @@ class Lab
       result
     end
 
-    def drain_job(job, job_change, total)
-      env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}', 'BOSH_JOB_NEXT_STATE' => '{"persistent_disk":1024}' }
+    def drain_job(job, job_change, total, resize)
+      env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}', 'BOSH_JOB_NEXT_STATE' => JSON.dump(persistent_disk: resize ? 2048 : 1024) }
       arguments = [job_change, 'hash_unchanged']
       loop do
         result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: SCRIPT_ENV.merge(env), limit: SCRIPT_TIMEOUT)

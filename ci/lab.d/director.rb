@@ -20,8 +20,9 @@ class Lab
     end
 
     # Runs a deploy in the director's order: deletes the instances of removed groups, creates all new VMs, and then, group
-    # by group, deletes obsolete instances and updates the others one by one. See Lab#deploy for the options.
+    # by group, deletes obsolete instances and updates the others. See Lab#deploy for the options.
     def deploy(start:, force:, first:, recreate:, move:, skip_drain:)
+      rename_migrated_instances
       @instances = plan_instances(recreate && create_swap_delete? ? @lab.instances : move)
       # A template error fails the deploy before any VM is touched.
       rendered = instances.to_h { |i| [i['name'], render(i)] }
@@ -31,10 +32,12 @@ class Lab
       created = create_vms
       remaining = first || instances.size
       group_names.each do |group|
-        obsolete.fetch(group, []).each_slice(@manifest.update.fetch('max_in_flight', 1)) { |vms| delete_instances(vms, reason: :scale_in) }
-        in_update_order(group).each do |instance|
-          return if (remaining -= 1).negative?
-          update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']), start: start, force: force, recreate: recreate, skip_drain: skip_drain)
+        obsolete.fetch(group, []).each_slice(max_in_flight) { |vms| delete_instances(vms, reason: :scale_in) }
+        update_batches(group).each do |batch|
+          each_vm(batch.first(remaining), batch.size > 1) do |instance|
+            update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']), start: start, force: force, recreate: recreate, skip_drain: skip_drain)
+          end
+          return if (remaining -= batch.size).negative?
         end
       end
       post_deploy(@lab.vms.reject(&:stopped?)) if start && !first
@@ -96,7 +99,7 @@ class Lab
       agent = BoshAgent.new(vm)
       unless skip_drain
         agent.run_script('pre-stop', env: NEXT_STATE_ENV.fetch(reason))
-        agent.drain(reason == :update ? 'job_changed' : 'job_shutdown')
+        agent.drain(reason == :update ? 'job_changed' : 'job_shutdown', resize: reason == :migrate_disk)
       end
       agent.unmonitor
       agent.stop
@@ -128,6 +131,23 @@ class Lab
     def group_names = @manifest.groups.map { |group| group['name'] }
     def in_update_order(group) = Placement.in_update_order(instances.select { |i| i['group'] == group })
     def create_swap_delete? = @manifest.update['vm_strategy'] == 'create-swap-delete'
+    def max_in_flight = @manifest.update.fetch('max_in_flight', 1)
+
+    # The canaries come first. Only instances of one AZ are updated in parallel.
+    def update_batches(group)
+      ordered, canaries = in_update_order(group), @manifest.update.fetch('canaries', 1)
+      [ordered.first(canaries), ordered.drop(canaries)].flat_map { |part| part.group_by { |i| i['az'] }.values.flat_map { |az| az.each_slice(max_in_flight).to_a } }
+    end
+
+    # `migrated_from` renames instances at once. Each keeps its previous DNS name until it is updated.
+    def rename_migrated_instances
+      targets = @manifest.groups.flat_map { |group| group.fetch('migrated_from', []).map { |from| [from['name'], group['name']] } }.to_h
+      @state['instances'] = @state['instances'].map do |i|
+        group = targets[i['group']] or next i
+        { 'first_name' => i['name'], 'dns_group' => i['group'] }.merge(i, 'group' => group, 'name' => "#{group}/#{i['index']}")
+      end
+      change_instances { @state['instances'] } if targets.any?
+    end
 
     # The CA of the members' SQL certificates, if they refuse clients without TLS.
     def client_ca
@@ -168,6 +188,7 @@ class Lab
       stop_instance(vm, reason: (:recreate if recreate) || (migrate ? :migrate_disk : :update), skip_drain: skip_drain) unless created || stopped
       vm.migrate_disk(instance['disk']) if migrate
       vm = replace_vm(vm) if recreate || instance.key?('next_number')
+      change_instances { |saved| saved.map { |i| i['name'] == vm.name ? i.except('dns_group') : i } } if instance.key?('dns_group')
       BoshAgent.new(vm).apply(rendered)
       start_instance(vm, rendered: nil) if start && !stopped
     end
@@ -187,7 +208,7 @@ class Lab
     def dns_records(current)
       # BOSH DNS always has these records. The lab starts its server only once a deployment needs it.
       return [] unless @manifest.dns_addresses? || @manifest.aliases.any? || @lab.dns.running?
-      current.flat_map { |i| [Dns.name_of(i), *@manifest.aliases[i['group']]].map { |name| [name, Network.address(i['number'])] } }
+      current.flat_map { |i| [Dns.name_of(i.merge('group' => i['dns_group'] || i['group'])), *@manifest.aliases[i['group']]].map { |name| [name, Network.address(i['number'])] } }
     end
 
     # Links carry the address that an instance will have after the deploy.

@@ -12,7 +12,7 @@ class Lab
   # package that has been compiled is used.
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
-                 resolveip mariadb-dump].freeze
+                 resolveip mariadb-dump mariadb-tzinfo-to-sql].freeze
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
     COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
     # Debian's versions of these differ from the release's. `ci/test packages` compiles them.
@@ -105,6 +105,8 @@ class Lab
       links = { series.share => share, 'lib/plugin' => "#{usr}/lib/mysql/plugin",
                 'bin/mariadbd' => "#{usr}/sbin/mariadbd", 'sbin/mariadbd' => "#{usr}/sbin/mariadbd" }
       (MARIADB + Dir.glob('wsrep_sst_*', base: "#{usr}/bin")).each { |n| links["bin/#{n}"] = "#{usr}/bin/#{n}" }
+      # Where Debian's mariadb-install-db looks for plugins.
+      links['lib/mysql/plugin'] = links['lib/plugin']
       # The SST scripts run awk for every option that they read, and gawk takes three times as long to start.
       links['bin/awk'] = '/usr/bin/mawk'
       # Debian's scripts expect these files in a subdirectory of share/; a server built from source expects them in

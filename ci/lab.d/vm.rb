@@ -22,7 +22,7 @@ class Lab
 
     def initialize(instance, dir, network)
       @instance, @network = instance, network
-      @root = File.join(dir, 'vm', instance['name'].tr('/', '-'))
+      @root = File.join(dir, 'vm', instance.fetch('first_name', instance['name']).tr('/', '-'))
     end
 
     def name = instance['name']

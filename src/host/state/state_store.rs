@@ -82,7 +82,13 @@ impl StateStore {
             // Keep the previous version, so that the history survives if the main file is corrupted.
             Ok(Some(before)) => self.write_versioned(PREVIOUS_STATE_FILE, &before)?,
             Ok(None) => {}
-            Err(_) => rename_durably(&self.dir.join(STATE_FILE), &self.dir.join("member-state.json.corrupt"))?,
+            // Link instead of renaming: if the write below fails, a missing file would load as a new member's state.
+            Err(_) => {
+                let kept = self.dir.join("member-state.json.corrupt");
+                remove_durably(&kept)?;
+                std::fs::hard_link(self.dir.join(STATE_FILE), &kept)
+                    .context("could not keep the corrupt member state")?;
+            }
         }
         self.write_versioned(STATE_FILE, member_state)
     }

@@ -12,8 +12,8 @@ pub fn is_in_future(time: Timestamp, now: Timestamp) -> bool {
     time.saturating_sub(MAX_CLOCK_SKEW) > now
 }
 
-/// Returns the backups that retention may delete: those older than `keep_for` that have at least `keep` newer backups
-/// not known to be corrupt. `backups` must be sorted oldest first.
+/// Returns the backups that retention may delete: those that have at least `keep` newer backups not known to be
+/// corrupt, one of which is old enough to cover `keep_for`. `backups` must be sorted oldest first.
 ///
 /// The newest backup and the newest verified backup of each state UUID are always kept. After the loss of all disks the
 /// members bootstrap an empty cluster, whose backups must not displace the last backups of the real data.
@@ -29,7 +29,8 @@ pub fn expired_backups(
             newer.manifest.position.state_uuid() == backup.manifest.position.state_uuid()
                 && (backup.verified_restore_secs().is_none() || newer.verified_restore_secs().is_some())
         };
-        newer().count() >= keep && backup.manifest.finished_at <= now.saturating_sub(keep_for) && newer().any(replaces)
+        let is_old = |backup: &StoredBackup| backup.manifest.finished_at <= now.saturating_sub(keep_for);
+        newer().count() >= keep && is_old(backup) && newer().any(is_old) && newer().any(replaces)
     };
     backups.iter().enumerate().filter(is_expired).map(|(_, backup)| backup).collect()
 }

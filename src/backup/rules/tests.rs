@@ -177,7 +177,8 @@ fn retention_expires_only_replaceable_backups() {
     );
     let rows = [
         ("1 2 3", 2, 0, "1", "by count"),
-        ("1 2 3", 1, 9, "1", "by age too"),
+        ("1 2 3", 1, 8, "1", "by age too"),
+        ("1 2 3", 1, 9, "", "the only backup that covers all of keep_for is kept"),
         ("1* 2 3", 1, 0, "2", "the newest verified backup is kept"),
         ("1* 2* 3", 1, 0, "1", "an older verified backup expires"),
         ("1 2! 3!", 1, 0, "", "corrupt backups do not replace a good one"),

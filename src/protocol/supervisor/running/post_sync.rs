@@ -213,7 +213,7 @@ impl PostSyncTracker {
         match &self.step {
             _ if self.recorded_view.is_none() => failed.or(Some(PendingPostSyncStep::AllSteps)),
             PostSyncStep::NotStarted | PostSyncStep::Done => failed,
-            PostSyncStep::Seeding => Some(PendingPostSyncStep::SeedDatabasesAndUsers),
+            PostSyncStep::Seeding => failed.or(Some(PendingPostSyncStep::SeedDatabasesAndUsers)),
             PostSyncStep::Seeded | PostSyncStep::Upgrading => failed.or(Some(PendingPostSyncStep::UpgradeSystemTables)),
             PostSyncStep::UpgradeFailed { reason, .. } => Some(PendingPostSyncStep::Failed(reason.clone())),
         }

@@ -15,14 +15,16 @@
       max_connections: 5000
       # The same as in pxc-release.
       innodb_buffer_pool_size_percent: 50
+      # Without REQUIRED_PRIMARY_KEY, because UAA's and Cloud Controller's migrations create tables without one.
+      additional_my_cnf: {mysqld: {wsrep_mode: 'STRICT_REPLICATION,DISALLOW_LOCAL_GTID'}}
       seeded_databases: [cloud_controller, credhub, diego, locket, network_connectivity, network_policy, routing-api, uaa]
       seeded_users:
-        cloud_controller: {role: schema, databases: [cloud_controller], password: ((cc_database_password))}
+        cloud_controller: {role: schema, databases: [cloud_controller], may_create: [views], password: ((cc_database_password))}
         credhub: {role: schema, databases: [credhub], password: ((credhub_database_password))}
         diego: {role: schema, databases: [diego], password: ((diego_database_password))}
         locket: {role: schema, databases: [locket], password: ((locket_database_password))}
         network_connectivity: {role: schema, databases: [network_connectivity], password: ((network_connectivity_database_password))}
-        network_policy: {role: schema, databases: [network_policy], password: ((network_policy_database_password))}
+        network_policy: {role: schema, databases: [network_policy], may_create: [routines], password: ((network_policy_database_password))}
         routing-api: {role: schema, databases: [routing-api], password: ((routing_api_database_password))}
         uaa: {role: schema, databases: [uaa], password: ((uaa_database_password))}
       tls:
@@ -32,6 +34,7 @@
     release: mariadb-galera
     properties:
       password: ((cf_mysql_mysql_galera_healthcheck_endpoint_password))
+      monitoring_password: ((galera_monitoring_password))
       tls:
         ca: ((galera_agent_certificate.ca))
         server:
@@ -57,6 +60,9 @@
     update_mode: converge
     # The only CA that cf-deployment's prom_scraper trusts.
     options: {ca: metric_scraper_ca, common_name: galera-agent, alternative_names: [galera-agent]}
+- type: replace
+  path: /variables/-
+  value: {name: galera_monitoring_password, type: password}
 - type: remove
   path: /variables/name=cf_mysql_mysql_admin_password
 - type: remove

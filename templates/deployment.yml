@@ -60,6 +60,7 @@ instance_groups:
     release: mariadb-galera
     properties:
       password: ((galera_agent_password))
+      monitoring_password: ((galera_monitoring_password))
       tls:
         ca: ((galera_agent_server.ca))
         server_name: galera-agent
@@ -110,6 +111,8 @@ variables:
   type: password
 - name: galera_agent_password
   type: password
+- name: galera_monitoring_password
+  type: password
 - name: proxy_stats_password
   type: password
 - name: galera_ca
@@ -117,10 +120,16 @@ variables:
   options:
     is_ca: true
     common_name: galera-ca
+# Galera accepts any certificate of its CA as a member, so that CA signs nothing else.
+- name: galera_replication_ca
+  type: certificate
+  options:
+    is_ca: true
+    common_name: galera-replication-ca
 - name: galera_replication
   type: certificate
   options:
-    ca: galera_ca
+    ca: galera_replication_ca
     common_name: galera
     extended_key_usage: [server_auth, client_auth]
 # The proxies pass TLS through, so this certificate covers their name too. Add any other name that clients connect to.

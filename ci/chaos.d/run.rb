@@ -163,11 +163,12 @@ module Chaos
     def finish_deploy
       @lab.deploy(nodes: @options.members, force: true)
     rescue Lab::Error => e
-      unreachable = e.message[/cannot leave: .*not reachable: (.*?)Fix that first/, 1].to_s.scan(%r{mysql/\d+})
+      unreachable = e.message[/cannot leave: .*not reachable: (.*?)Fix that first/, 1].to_s.scan(%r{mysql/\d+}).uniq
       raise unless @use_operator && unreachable.any? && (unreachable & @lab.members).empty? && @invariants.healthy?
-      log("repeating the deploy with --skip-drain, because it has deleted #{unreachable.join(', ')}")
-      @operator.actions << 'bosh deploy --skip-drain'
-      @lab.deploy(nodes: @options.members, force: true, skip_drain: true)
+      log("repeating the deploy without #{unreachable.join(', ')}, which it has deleted")
+      @operator.actions << 'galera-ctl maintenance on'
+      unreachable.each { |name| @lab.exec(e.message[%r{(mysql/\d+) cannot leave}, 1], 'galera-ctl', 'maintenance', 'on', name, '--reason', 'deleted') }
+      @lab.deploy(nodes: @options.members, force: true)
     end
 
     # Checks that `galera-ctl diagnose` also reports Healthy.
@@ -207,7 +208,7 @@ module Chaos
     end
 
     def recovery_method
-      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|--skip-drain}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
+      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|maintenance}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
       return 'never' unless @seconds
       new_epochs = epoch_history.drop(@initial_epochs.size).map(&:last)
       return "bootstrap: #{new_epochs.map { |p| p || 'manual' }.uniq.join(', ')}" if new_epochs.any?

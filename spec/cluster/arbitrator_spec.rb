@@ -184,7 +184,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
       wait(statement) { lab.persistent_client(0).query('SELECT INFO FROM information_schema.PROCESSLIST').include?(statement.split('; ').last) }
     end
     hang.call('BEGIN; SELECT * FROM ledger.held; DO SLEEP(60)')
-    hang.call("SET wsrep_OSU_method = 'RSU'; ALTER TABLE ledger.held FORCE")
+    hang.call("SET sql_log_bin = OFF, wsrep_OSU_method = 'RSU'; ALTER TABLE ledger.held FORCE")
     wait('Galera to pause') { lab.persistent_client(0).query('SHOW PROCESSLIST').join.include?('metadata lock') }
     sent = wsrep(0, 'replicated').to_i
     8.times { |n| hang.call("INSERT INTO ledger.entries VALUES ('never committed #{n}')") }

@@ -6,7 +6,7 @@ require_relative 'support/concurrent_ddl'
 RSpec.describe 'backups to a directory', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s', 'backup.bbr.enabled' => true }
-  ClusterSpec.with_lab(self, 'backup', ops: Lab::OpsFiles.default('backup'), properties: unscheduled)
+  ClusterSpec.with_lab(self, 'backup', ops: Lab::OpsFiles.default('backup', 'backup-local'), properties: unscheduled)
 
   def stored_backups(instance = 2) = Dir[lab.vm(instance).store('backups/*/full/*')]
   def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
@@ -59,7 +59,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
   it 'takes and verifies a backup despite invalid UTF-8 in names and statements, without crashing the agent' do
     with_invalid_utf8 = ->(statement) { "SET NAMES utf8mb3; EXECUTE IMMEDIATE _utf8mb3 X'#{statement.b.gsub('?', "\xED\xA0\x80".b).unpack1('H*')}'" }
     agent = lab.vm(2).processes('galera-agent')
-    ['CREATE DATABASE `?`', 'CREATE TABLE `?`.`?` (a INT)', "SELECT SLEEP(8) FROM DUAL WHERE '?' <> ''"].each { |statement| rows(2, with_invalid_utf8.(statement)) }
+    ['CREATE DATABASE `?`', 'CREATE TABLE `?`.`?` (a INT PRIMARY KEY)', "SELECT SLEEP(8) FROM DUAL WHERE '?' <> ''"].each { |statement| rows(2, with_invalid_utf8.(statement)) }
     take_backup(2)
     expect_success(backup(2, 'verify'))
     expect(log(2, 'galera-agent/galera-agent.log')).not_to include('panicked')
@@ -109,23 +109,21 @@ RSpec.describe 'backups to a directory', type: :cluster do
     wait('the warning to clear') { !warning_codes.include?('BackupFailing') }
   end
 
-  it 'discards a backup taken from a donor, which does not pause for it' do
+  it 'takes a backup from a donor' do
     [0, 1].each { |i| lab.stop(i) }
     write(2, 'for a transfer')
-    before = stored_backups
     with_program_held([2], 'wsrep_sst_mariabackup') do |held|
       lab.start(1, await: false)
       wait('mysql/2 to become the donor') { held.call.any? }
-      expect(status_and_error(backup(2, 'take'))).to match([1, /did not pause/])
+      expect_success(backup(2, 'verify', take_backup(2)))
     end
-    expect(stored_backups).to eq(before)
     lab.start(0)
     wait_healthy
   end
 
   it 'takes a correct backup while databases are dropped, recreated and emptied' do
-    rows(2, "#{ConcurrentDdl::SETUP}; #{ConcurrentDdl::FLUSH}")
-    result = with_backup_held(2, ConcurrentDdl::MOVED_FILE) { rows(2, ConcurrentDdl::DURING_COPY) }
+    without_guards { rows(2, "#{ConcurrentDdl::SETUP}; #{ConcurrentDdl::FLUSH}") }
+    result = with_backup_held(2, ConcurrentDdl::MOVED_FILE) { without_guards { rows(2, ConcurrentDdl::DURING_COPY) } }
     expect_success(result)
     expect(log(2, 'backup/mariadb-backup.log')).to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect_success(backup(2, 'verify'))

@@ -31,7 +31,7 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
 
   # Waits until the repository has everything that has been committed, without relying on GTIDs.
   def archive_everything
-    rows(0, 'CREATE DATABASE IF NOT EXISTS marks; CREATE TABLE IF NOT EXISTS marks.t (id SERIAL)')
+    rows(0, 'CREATE DATABASE IF NOT EXISTS marks; CREATE TABLE IF NOT EXISTS marks.t (id SERIAL PRIMARY KEY)')
     seqno = rows(0, "INSERT INTO marks.t VALUES (); SHOW STATUS LIKE 'wsrep_last_committed'").last.last.to_i
     wait("seqno #{seqno} to be archived") do
       Dir[File.join(lab.dir, 'share/backups/*/logs', manifests.last.dig('chain_position', 'chain'), '*.zst')].any? { |file| File.basename(file).split('-')[2].to_i >= seqno }
@@ -84,7 +84,7 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
     start_from_new_backup
     # The archiving member does not log the row, so the replay cannot update it.
     rows(2, 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY, note TEXT)')
-    lab.members.each { |i| rows(i, "SET wsrep_sync_wait = 1; SELECT 1 FROM shop.t; SET wsrep_on = OFF; INSERT INTO shop.t VALUES (1, 'private')") }
+    without_guards { lab.members.each { |i| rows(i, "SET wsrep_sync_wait = 1; SELECT 1 FROM shop.t; SET wsrep_on = OFF; INSERT INTO shop.t VALUES (1, 'private')") } }
     rows(0, "INSERT INTO shop.t VALUES (2, 'before'); UPDATE shop.t SET note = 'secret' WHERE id = 1; INSERT INTO shop.t VALUES (3, 'after')")
     archive_everything
     failed = dump('shop')

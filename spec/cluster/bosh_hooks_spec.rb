@@ -28,7 +28,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'refuse when the remaining members would lose quorum, and say what to do', :gate do
       lab.power_off(2)
       wait_healthy_among([0, 1])
-      expect_stop_refused(1, %r{mysql/1 cannot leave: it would leave 1 serving; .*not reachable: mysql/2: .*--skip-drain})
+      expect_stop_refused(1, %r{mysql/1 cannot leave: it would leave 1 serving; .*not reachable: mysql/2: .*maintenance on MEMBER})
       expect { lab.stop(0) }.to raise_error(Lab::Error, %r{mysql/0 cannot leave})
     end
 
@@ -122,8 +122,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect_nothing_lost
     end
 
-    it 'works with --hard, which deletes the VMs, and in parallel' do
+    it 'works with --hard after a plain stop, and in parallel' do
       write(0, 'before bosh stop --hard')
+      lab.stop
       lab.stop(nil, hard: true)
       lab.start(nil, parallel: true)
       wait_healthy

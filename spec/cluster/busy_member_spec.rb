@@ -10,7 +10,7 @@ RSpec.describe 'a busy cluster with the default timeouts', type: :cluster do
   include BackupHelpers
   include WriterHelpers
   properties = { 'mariadb.max_connections' => 2500, 'proxy.max_connections' => 1010, 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'busy', ops: Lab::OpsFiles.default('backup'), properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
+  ClusterSpec.with_lab(self, 'busy', ops: Lab::OpsFiles.default('backup', 'backup-local'), properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
 
   attr_reader :writer, :standby, :client
 
@@ -40,7 +40,7 @@ RSpec.describe 'a busy cluster with the default timeouts', type: :cluster do
       started = Time.now
       rows(member, "SELECT COUNT(SHA2(REPEAT(seq, 200000), 512)) FROM ledger.seq_10001_to_10500")
       count = (500 * 60 / (Time.now - started)).round
-      rows(member, "SET wsrep_on = OFF; INSERT INTO ledger.slow SELECT seq FROM ledger.seq_10001_to_#{10_000 + count}")
+      rows(member, "SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO ledger.slow SELECT seq FROM ledger.seq_10001_to_#{10_000 + count}")
       expect_no_removal_or_failover('a long ALTER') do
         alter = Thread.new { lab.sql(writer, slow_alter, limit: 300) }
         wait('the statement to outlast the timeout') { observation(member).dig('write_stall', 'cause', 'type') == 'long_statement' }

@@ -16,7 +16,7 @@ RSpec.describe 'CA rotation under load', :aggregate_failures, type: :cluster do
   end
   trust = ->(*authorities) do
     [%w[galera-agent tls/ca], %w[mariadb tls/replication/ca], %w[mariadb tls/server/ca]]
-      .map { |at| replace_op.(*at, authorities.map { |it| "((#{it}.certificate))" }.join("\n")) }
+      .map { |at| replace_op.(*at, authorities.map { |it| "((#{at.last.include?('replication') ? it.sub('_ca', '_replication_ca') : it}.certificate))" }.join("\n")) }
   end
   leaves = [%w[galera_agent_server galera-agent tls/server], %w[galera_agent_client galera-agent tls/client],
             %w[galera_replication mariadb tls/replication], %w[mariadb_server mariadb tls/server],

@@ -8,7 +8,7 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
 
   def agent_log(instance) = log(instance, 'galera-agent/galera-agent.log')
   def row_differences(instance) = observation(instance).dig('consistency', 'differences')&.select { |it| it['kind'] == 'rows' }&.map { |it| it['object'] }
-  def set_total_locally(instance, total) = rows(instance, "SET SESSION wsrep_on = OFF; UPDATE shop.orders SET total = #{total} WHERE id = 7")
+  def set_total_locally(instance, total) = rows(instance, "SET SESSION wsrep_on = OFF, sql_log_bin = OFF; UPDATE shop.orders SET total = #{total} WHERE id = 7")
 
   before do
     rows(0, 'CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.orders (id INT PRIMARY KEY, total INT); ' \

@@ -7,7 +7,7 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
 
   def check(*args) = ctl(0, 'check-data', '--json', *args, limit: 120).then { |result| [result.status, result.out.empty? ? result.err : JSON.parse(result.out)] }
   def create(database, statements) = rows(0, "SET NAMES utf8mb4; CREATE DATABASE #{database}; USE #{database}; #{statements}")
-  def change_only(member, statement) = rows(member, "SET wsrep_sync_wait = 1; SELECT 1 FROM mariadb_galera.heartbeat; SET wsrep_on = OFF; #{statement}")
+  def change_only(member, statement) = rows(member, "SET wsrep_sync_wait = 1; SELECT 1 FROM mariadb_galera.heartbeat; SET wsrep_on = OFF, sql_log_bin = OFF; #{statement}")
   def stored(member) = JSON.parse(lab.exec(member, 'cat', '/var/vcap/store/mariadb/galera/differences.json').out)['differences'].map { |it| it['object'] }
 
   def while_repeating(statement)
@@ -40,7 +40,7 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
       ids: ['a UUID', 'UUID()'], choice: ["a ENUM('z', 'b')", '1 + seq % 2'], pair: ['a DECIMAL(4, 1)', 'CAST(seq % 3 AS SIGNED) - 1.5']
     }
     tables = keys.map { |name, (column, value)| "CREATE TABLE #{name} (#{column}, b INT, f FLOAT, PRIMARY KEY (a, b)); INSERT INTO #{name} SELECT #{value}, seq, 1 FROM seq_1_to_900;" }
-    create('odd', "#{tables.join} CREATE TABLE keyless AS SELECT seq AS b, CAST(1 AS FLOAT) AS f FROM seq_1_to_900; CREATE VIEW v AS SELECT 1")
+    without_guards { create('odd', "#{tables.join} CREATE TABLE keyless AS SELECT seq AS b, CAST(1 AS FLOAT) AS f FROM seq_1_to_900; CREATE VIEW v AS SELECT 1") }
     expect(check('--database', 'odd')).to match([0, include('tables' => [include('result' => 'identical', 'rows' => 900)] * 8)])
     change_only(1, [*keys.keys, :keyless].map { |name| "UPDATE odd.#{name} SET f = 1.0000001 WHERE b = 450" }.join(';'))
     differing = include('result' => 'rows_differ', 'groups' => [%w[mysql/0 mysql/2], %w[mysql/1]])
@@ -63,7 +63,7 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
   end
 
   it 'aborts the scan of a table without a key when a schema change waits for it' do
-    create('slow', 'CREATE TABLE t (n INT); INSERT INTO t SELECT seq FROM seq_1_to_200000')
+    without_guards { create('slow', 'CREATE TABLE t (n INT); INSERT INTO t SELECT seq FROM seq_1_to_200000') }
     # The example takes the place of the coordinator, so that the scan pauses after its first row.
     read = ->(member, request) { http(member, '/v1/data-check/read', method: 'POST', body: { instance_id: lab.vm(member).instance['id'], read: request }) }
     table = { database: 'slow', table: 't' }

@@ -6,7 +6,7 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'configuration errors and failed starts', :aggregate_failures, type: :cluster do
   include BackupHelpers
 
-  ops = Lab::OpsFiles.minimal('backup', 'arbitrator', 'colocated-proxy', proxy: true)
+  ops = Lab::OpsFiles.minimal('backup', 'backup-local', 'arbitrator', 'colocated-proxy', proxy: true)
   properties = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
   ClusterSpec.with_lab(self, 'config', rebuild_on_failure: false, ops: ops, properties: properties)
 

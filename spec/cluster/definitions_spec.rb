@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'Comparison of definitions', type: :cluster do
-  ClusterSpec.with_lab(self, 'defs', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'defs', ops: ClusterSpec::MINIMAL, properties: ClusterSpec::UNGUARDED)
 
   def record(instance) = JSON.parse(File.read(lab.vm(instance).path('/var/vcap/store/mariadb/galera/differences.json')))
 
@@ -13,7 +13,7 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
     {}
   end
 
-  def run_locally(instance, statements) = rows(instance, "SET wsrep_on = OFF; USE `a-b`; #{statements.join('; ')}")
+  def run_locally(instance, statements) = rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; USE `a-b`; #{statements.join('; ')}")
 
   # Preparing this view runs a function with the caller's privileges, so the release must never open it.
   def create_trap_view(database)

@@ -77,11 +77,11 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     supported = ['TABLE a (a INT NOT NULL UNIQUE)', "TABLE b (a INT PRIMARY KEY) #{parts}", 'TABLE c (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
            'SEQUENCE d NOCACHE', 'VIEW e AS SELECT 1']
     unsupported = ['TABLE m (a INT) ENGINE=MyISAM', 'TABLE n (a INT) ENGINE=MEMORY', "TABLE o (a INT) ENGINE=Aria #{parts}", 'TABLE p (a INT UNIQUE)', "TABLE q (a INT) #{parts}"]
-    rows(0, "CREATE DATABASE y; USE y; #{(supported + unsupported).map { |it| "CREATE #{it};" }.join}")
+    without_guards { rows(0, "CREATE DATABASE y; USE y; #{(supported + unsupported).map { |it| "CREATE #{it};" }.join}") }
     result = wait('the last table to be reported') { warnings.then { |all| all if all['TablesWithoutPrimaryKey']&.include?('y.q') } }
     expect(result).to include('TablesWithoutPrimaryKey' => /: y.p, y.q\. /, 'TablesNotInnoDb' => /: y.m, y.n, y.o\. /)
   ensure
-    lab.sql(0, 'DROP DATABASE y')
+    without_guards { lab.sql(0, 'DROP DATABASE y') }
   end
 
   it 'warns when the gcache has wrapped, but not after a short burst' do

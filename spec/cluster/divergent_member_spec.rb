@@ -5,7 +5,7 @@ require_relative 'support/client_load'
 
 RSpec.describe 'a member whose data differs', type: :cluster do
   include BackupHelpers
-  ops = ClusterSpec::MINIMAL_WITH_PROXY + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')]
+  ops = ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-local')
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s' }
   ClusterSpec.with_lab(self, 'differs', rebuild_on_failure: false, ops: ops, properties: ClusterSpec::CLIENT_PROPERTIES.merge(unscheduled))
 

@@ -120,7 +120,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # Covers: T6
   it 'reports writes stalled behind DDL that waits for a lock, names the statement, and fails the health check' do
     holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP(300)'"
-    lab.sql(0, 'CREATE TABLE x.locked (a INT); CREATE TABLE x.free (a INT)')
+    lab.sql(0, 'CREATE TABLE x.locked (a INT PRIMARY KEY); CREATE TABLE x.free (a INT PRIMARY KEY)')
     session = ->(statement) { "(echo '#{statement}' | #{client}) >/dev/null 2>&1 &" }
     lab.exec(0, 'sh', '-c', session.call('LOCK TABLES x.locked READ; SELECT SLEEP(300)'))
     wait('the lock to be taken') { rows(0, holder).any? }
@@ -232,7 +232,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
 
   # Covers: S9
   it "keeps a member in service and reports access denied when the agent's account is missing" do
-    rename = ->(from, to) { "SET SESSION wsrep_on=OFF; RENAME USER #{from}@localhost TO #{to}@localhost;" }
+    rename = ->(from, to) { "SET SESSION wsrep_on = OFF, sql_log_bin = OFF; RENAME USER #{from}@localhost TO #{to}@localhost;" }
     # An existing session stays connected, so it can undo the rename.
     session = "echo '#{rename.call('vcap', 'away')}'; sleep 900; echo '#{rename.call('away', 'vcap')}'"
     lab.exec(2, 'sh', '-c', "((#{session}) | #{client}) >/dev/null 2>&1 &")
@@ -304,7 +304,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it "keeps an inconsistent member's data until it is abandoned, then aborts and retries a stalled SST", restarts: true do
     write(0, 'before the vote')
     others = [lab.mariadbd(0), lab.mariadbd(2)]
-    lab.sql(1, 'SET SESSION wsrep_on=OFF; DROP TABLE x.t')
+    lab.sql(1, 'SET SESSION wsrep_on = OFF, sql_log_bin = OFF; DROP TABLE x.t')
     expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1)')).to be_ok
     report = expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' },
                             screen: [%r{mysql/1 \S+ z2 - Inconsistent}, /lost an inconsistency vote over table x.t and was removed.*Its data is kept until an operator decides/])
@@ -336,7 +336,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   end
 
   it 'stops a running mariadbd before abandoning the data of a member outvoted by failing peers (chaos seeds 102, 1601)', restarts: true do
-    [0, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; INSERT INTO x.t VALUES (-1, 3)') }
+    [0, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO x.t VALUES (-1, 3)') }
     lab.sql(1, 'INSERT INTO x.t VALUES (-1, 4)')
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/A statement succeeded here but failed on the others: check their error/])
     expect(ctl(1, 'rejoin').text).to include('found in table x.t', 'applied a write set that failed on the others', 'a commit that was acknowledged to a client')

@@ -76,6 +76,7 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
           it 'lists the tables and accounts that need attention' do
             report = run_section('Step 2').first
             expect(report.lines.grep(/\Ano primary key/)).to eq(["no primary key\treports\tno_key\n"])
+            @old.sql('ALTER TABLE reports.no_key ADD PRIMARY KEY (id)')
             expect(report).to include("FLOAT column\tapp\torders", "account\tapp-binding\t%", *("JSON column\tapp\tdocuments" if from_mysql))
           end
 

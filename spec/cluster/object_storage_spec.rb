@@ -14,7 +14,7 @@ RSpec.describe 'backups in object storage', type: :cluster do
   def deploy_with(storage)
     properties = storage.merge('schedule' => '', 'verify_schedule' => '', 'interval' => '1s', 'keep' => 1, 'keep_for' => '0s')
     lab.up(nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: properties.transform_keys { |name| "backup.#{name}" })
-    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.notes (id SERIAL, note TEXT); CREATE TABLE shop.noise (id SERIAL, bytes BLOB)')
+    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.notes (id SERIAL PRIMARY KEY, note TEXT); CREATE TABLE shop.noise (id SERIAL PRIMARY KEY, bytes BLOB)')
     rows(0, 'INSERT INTO shop.noise (bytes) SELECT RANDOM_BYTES(1024) FROM shop.seq_1_to_10000')
   end
 

@@ -6,7 +6,7 @@ require_relative 'support/guide_page'
 RSpec.describe 'an online schema change with pt-online-schema-change', type: :cluster do
   ClusterSpec.with_lab(self, 'ptosc', ops: ClusterSpec::DEFAULT,
                                       properties: { 'mariadb.seeded_databases' => ['shop'],
-                                                    'mariadb.seeded_users' => { 'app' => { 'role' => 'schema', 'databases' => ['shop'], 'password' => 'secret' } } })
+                                                    'mariadb.seeded_users' => { 'app' => { 'role' => 'schema', 'may_create' => ['triggers'], 'databases' => ['shop'], 'password' => 'secret' } } })
 
   def guide(heading, language) = GuidePage.new('how-to/use/online-schema-changes.md').blocks(heading).select { |it| it.language == language }.map(&:code)
   def shell(command) = lab.exec(0, 'bash', '-c', "cd /var/vcap/data; PATH=/var/vcap/packages/mariadb-galera/bin:$PATH; #{command}", limit: 300)

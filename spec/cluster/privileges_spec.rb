@@ -95,7 +95,7 @@ RSpec.describe 'privilege separation', type: :cluster do
   it 'does not let a client create a table in the directory of PID files and sockets' do
     elsewhere = "DATA DIRECTORY='/var/vcap/sys/run/mariadb'"
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS far')
-    %w[InnoDB Aria].each { |engine| expect(lab.sql(0, "CREATE TABLE far.#{engine} (id INT PRIMARY KEY) ENGINE=#{engine} #{elsewhere}")).to be_ok }
+    without_guards { %w[InnoDB Aria].each { |engine| expect(lab.sql(0, "CREATE TABLE far.#{engine} (id INT PRIMARY KEY) ENGINE=#{engine} #{elsewhere}")).to be_ok } }
     expect(sh('find /var/vcap/sys/run/mariadb -path "*far*"').out).to eq('')
   end
 

@@ -110,7 +110,7 @@ RSpec.describe 'recovery targets', type: :cluster do
     insert(1..100)
     rows(0, "DELETE FROM #{database}.t")
     skip = ['--to-end', '--skip-transaction', id_of('DELETE', archived(name))]
-    rows(0, "SET wsrep_osu_method = RSU; ALTER TABLE #{database}.t COMMENT 'starts a new chain'")
+    without_guards { rows(0, "SET wsrep_osu_method = RSU; ALTER TABLE #{database}.t COMMENT 'starts a new chain'") }
     newer = new_backup
     insert(101..103)
     archived(newer)
@@ -201,7 +201,7 @@ RSpec.describe 'recovery targets if the members count GTIDs differently', type: 
   it 'stops at the named transaction after another member has taken over archiving' do
     rows(1, 'CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY)')
     # Without a binlog, this statement consumes a GTID on every member except the one that runs it.
-    rows(1, "USE shop; CREATE TEMPORARY TABLE pattern (id INT PRIMARY KEY); #{'CREATE TABLE report LIKE pattern; DROP TABLE report; ' * 20}")
+    without_guards { rows(1, "USE shop; CREATE TEMPORARY TABLE pattern (id INT PRIMARY KEY); #{'CREATE TABLE report LIKE pattern; DROP TABLE report; ' * 20}") }
     lab.deploy(ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
     wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }
     rows(0, "#{(1..30).map { |id| "INSERT INTO shop.orders VALUES (#{id}); " }.join}CREATE TABLE shop.marker (id INT PRIMARY KEY)")

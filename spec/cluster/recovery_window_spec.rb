@@ -24,8 +24,8 @@ RSpec.describe 'the recovery window', type: :cluster do
 
   # The replay gives the new column other values than the cluster did, so it cannot find the updated row.
   def archive_a_transaction_that_cannot_be_replayed
-    archive('CREATE OR REPLACE TABLE t (v INT); INSERT INTO t VALUES (1), (2); ' \
-            'ALTER TABLE t ADD id UUID NOT NULL DEFAULT UUID(), ADD PRIMARY KEY (id); UPDATE t SET v = 3 WHERE v = 1')
+    archive('CREATE OR REPLACE TABLE t (v INT PRIMARY KEY); INSERT INTO t VALUES (1), (2); ' \
+            'ALTER TABLE t ADD id UUID NOT NULL DEFAULT UUID(), DROP PRIMARY KEY, ADD PRIMARY KEY (id); UPDATE t SET v = 3 WHERE v = 1')
   end
 
   # Waits until the job has replaced the backup and verified the replacement, and expects it to take no further backup.

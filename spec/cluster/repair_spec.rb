@@ -15,10 +15,21 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     wait_healthy
   end
 
+  # Makes an IST to the stopped mysql/2 impossible.
+  def wrap_gcaches
+    stopped_at = Integer(wsrep(0, 'last_committed'))
+    rows(0, 'CREATE OR REPLACE TABLE ledger.filler (id SERIAL PRIMARY KEY, data LONGBLOB)')
+    # A burst of large write-sets would overflow into a gcache page, which still allows an IST.
+    wait('the gcaches to wrap', 120) do
+      rows(0, "INSERT INTO ledger.filler (data) VALUES (REPEAT('x', 1 << 16));" * 32)
+      [0, 1].all? { |i| Integer(wsrep(i, 'local_cached_downto')) > stopped_at + 1 }
+    end
+  end
+
   it 'restores the accounts that a dump of all databases has emptied on the other members' do
     expected, before = accounts(0), old_data_dirs(1)
     login = "--no-defaults --socket=#{Lab::SOCKET}"
-    lab.exec(0, 'sh', '-c', "mariadb-dump #{login} --single-transaction --all-databases >/tmp/all.sql; mariadb #{login} </tmp/all.sql")
+    without_guards { lab.exec(0, 'sh', '-c', "mariadb-dump #{login} --single-transaction --all-databases >/tmp/all.sql; mariadb #{login} </tmp/all.sql") }
     wait('the accounts to be gone') { [1, 2].all? { |i| accounts(i).empty? } }
     wait('the status to name the source') { ctl(0, 'status').then { |status| !status.ok? && status.out.include?('repair --from mysql/0') } }
 
@@ -55,7 +66,7 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
 
   it 'keeps the data of a differing member over an IST, and quarantines it before an SST' do
     before = old_data_dirs(2)
-    rows(2, 'SET wsrep_on = OFF; CREATE DATABASE only_here')
+    rows(2, 'SET wsrep_on = OFF, sql_log_bin = OFF; CREATE DATABASE only_here; CREATE TABLE only_here.t (id INT PRIMARY KEY) SELECT 7 AS id')
     # A member that has just received an SST has an almost empty gcache.
     write(0, 'before the restart')
     wait('mysql/2 to know the difference', 120) { observation(2).dig('consistency', 'differences').to_s.include?('only_here') }
@@ -64,17 +75,30 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     expect([rows(2, 'SHOW DATABASES').flatten, old_data_dirs(2)]).to match([include('only_here'), before])
 
     lab.stop(2)
-    stopped_at = Integer(rows(0, "SHOW STATUS LIKE 'wsrep_last_committed'").dig(0, 1))
-    rows(0, 'CREATE TABLE ledger.filler (id SERIAL, data LONGBLOB)')
-    # A burst of large write-sets would overflow into a gcache page, which still allows an IST.
-    wait('the gcaches to wrap', 120) do
-      rows(0, "INSERT INTO ledger.filler (data) VALUES (REPEAT('x', 1 << 16));" * 32)
-      [0, 1].all? { |i| Integer(rows(i, "SHOW STATUS LIKE 'wsrep_local_cached_downto'").dig(0, 1)) > stopped_at + 1 }
-    end
+    wrap_gcaches
     lab.start(2)
     expect(rows(2, 'SHOW DATABASES').flatten).not_to include('only_here')
     expect(old_data_dirs(2) - before).to match([/data\.quarantined-/])
-    expect(lab.exec(2, 'test', '-d', "#{(old_data_dirs(2) - before).first}/only_here")).to be_ok
+    server = %W[mariadbd --no-defaults --user=vcap --bootstrap --innodb-log-file-size=16M --datadir=#{(old_data_dirs(2) - before).first}]
+    expect(lab.exec(2, *server, stdin: "SELECT * FROM only_here.t INTO OUTFILE '/tmp/kept';\n")).to be_ok
+    expect(lab.exec(2, 'cat', '/tmp/kept').out).to eq("7\n")
     wait_status_healthy
+  end
+
+  it 'keeps the data of a member of the majority too, and waits if the SST does not fit next to it' do
+    before = old_data_dirs(2)
+    write(0, 'before the difference')
+    rows(1, 'SET wsrep_on = OFF; CREATE DATABASE elsewhere')
+    wait('mysql/2 to know the difference', 120) { observation(2).dig('consistency', 'differences').to_s.include?('elsewhere') }
+    lab.stop(2)
+    wrap_gcaches
+    # A sparse file counts with its full size.
+    expect(lab.exec(2, 'truncate', '-s', '3G', data_path(2, 'ledger/large'))).to be_ok
+    lab.start(2, await: false)
+    wait_detail('mysql/2', /must be quarantined before an SST/, 120)
+    expect(lab.exec(2, 'rm', data_path(2, 'ledger/large'))).to be_ok
+    wait_healthy(limit: 200)
+    expect(old_data_dirs(2) - before).to match([/data\.quarantined-/])
+    rows(0, 'DROP DATABASE IF EXISTS elsewhere')
   end
 end

@@ -2,29 +2,60 @@
 
 require_relative 'support/cluster_helpers'
 
-# Follows "A deleted member is reported as not reachable" in docs/src/troubleshooting/deploy-fails.md.
-RSpec.describe 'a deploy that replaces a failed member', type: :cluster do
-  base = ClusterSpec::MINIMAL
-  ClusterSpec.with_lab(self, 'replace', rebuild_on_failure: false, ops: base, properties: { 'mariadb.drain.unhealthy_peer_timeout' => '5s' })
+RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
+  ClusterSpec.with_lab(self, 'replace', ops: ClusterSpec::DEFAULT, properties: { 'mariadb.drain.unhealthy_peer_timeout' => '5s', 'proxy.drain.delay' => '0s' })
 
-  it 'is refused at the next member, and completes with --skip-drain without a bootstrap' do
-    write(0, 'before the member fails')
+  # Deploys with the given keys of the members' instance group replaced.
+  def deploy_with(update: {}, **group)
+    values = update.transform_keys { |key| "/update/#{key}" }.merge(group.transform_keys { |key| "/instance_groups/name=mysql/#{key}?" })
+    file = File.join(lab.dir, 'group.yml')
+    File.write(file, YAML.dump(values.map { |path, value| { 'type' => 'replace', 'path' => path, 'value' => value } }))
+    lab.deploy(ops: ClusterSpec::DEFAULT + [file])
+  end
+
+  def azs(members = lab.members) = members.map { |i| lab.vm(i).instance['az'] }
+
+  def expect_no_bootstrap
+    write(0, "before #{SecureRandom.hex(4)}")
     epochs = epoch_history(0)
-    # A member that stops without quorum does not announce its departure.
-    isolate_and_wait(2)
-    wait_healthy_among([0, 1])
-    lab.stop(2)
-    lab.heal
-
-    new_az = File.join(lab.dir, 'new-az.yml')
-    File.write(new_az, YAML.dump([{ 'type' => 'replace', 'path' => '/instance_groups/name=mysql/azs', 'value' => %w[z1 z2 z4] }]))
-    expect { lab.deploy(ops: base + [new_az]) }.to raise_error(Lab::Error, %r{mysql/0 cannot leave: .*not reachable: mysql/2.*--skip-drain})
-    expect(lab.members).to eq(%w[mysql/0 mysql/1 mysql/3])
-    write(0, 'after the refusal')
-
-    lab.deploy(skip_drain: true)
-    wait_healthy
+    yield
+    wait_peers_known
     expect_nothing_lost
     expect(epoch_history(0)).to eq(epochs)
+  end
+
+  it 'replaces a member that stopped without quorum' do
+    expect_no_bootstrap do
+      isolate_and_wait(2)
+      wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
+      lab.stop(2)
+      lab.heal
+      deploy_with(azs: %w[z1 z2 z4])
+    end
+  end
+
+  # Follows "A deleted member is reported as not reachable" in docs/src/troubleshooting/deploy-fails.md.
+  it 'replaces a member whose VM is gone, once the operator has named it' do
+    lost, placement = lab.members.last, { azs: %w[z1 z2 z2], update: { max_in_flight: 2 } }
+    expect_no_bootstrap do
+      lab.power_off(lost)
+      expect { deploy_with(**placement) }.to raise_error(Lab::Error, /cannot leave: .*not reachable: #{lost}.*maintenance on MEMBER/)
+      ctl(0, 'maintenance', 'on', lost, '--reason', 'deleted')
+      deploy_with(**placement)
+    end
+    expect(ctl(0, 'status').text).not_to match(/maintenance/i)
+  end
+
+  it 'stops a rename with migrated_from at the first member, and completes it with the advised steps' do
+    write(0, 'before the rename')
+    renamed = { azs: azs, migrated_from: [{ 'name' => 'mysql' }], name: 'db' }
+    expect { deploy_with(**renamed) }.to raise_error(Lab::TaskError, /pre-start.*was renamed.*Do not deploy the previous manifest/m)
+    write(1, 'after the refusal')
+    lab.members.each { |member| lab.stop(member) }
+    deploy_with(**renamed)
+    lab.start
+    expect_nothing_lost
+    wait('a write through the proxies') { lab.sql_through_proxies("INSERT INTO ledger.entries VALUES ('renamed')").ok? }
+    wait('the status to be Healthy') { ctl(0, 'status').ok? }
   end
 end

@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 require_relative 'support/guide_page'
 
 RSpec.describe 'schema changes and imports', type: :cluster do
-  ClusterSpec.with_lab(self, 'ddlguide', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'ddlguide', ops: ClusterSpec::MINIMAL, properties: ClusterSpec::UNGUARDED)
 
   before { create_shop }
   after { lab.sql(0, 'DROP DATABASE IF EXISTS shop; DROP DATABASE IF EXISTS scratch; DROP USER IF EXISTS clerk') }
@@ -57,6 +57,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     rows(0, guide('Undo a mistaken DELETE', page: 'how-to/back-up/one-table.md').join)
 
     rows(2, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7')
+    rows(0, 'CREATE TABLE shop.orders_new (id INT PRIMARY KEY)')
     rows(0, guide('Fix a single table without an SST', page: 'how-to/operate/repair-a-member.md').join)
 
     expect_identical_members
@@ -112,11 +113,11 @@ RSpec.describe 'schema changes and imports', type: :cluster do
   end
 
   it 'detects definitions that differ after statements from public bug reports' do
-    rows(0, 'CREATE USER clerk; CREATE TABLE shop.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING')
+    rows(0, 'CREATE USER clerk; CREATE TABLE shop.prices (id INT PRIMARY KEY)')
     # https://github.com/phpmyadmin/phpmyadmin/pull/13737 and https://github.com/dbeaver/dbeaver/issues/3549
     rows(0, "UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', PASSWORD('new')) WHERE User = 'clerk'; FLUSH PRIVILEGES")
     # DDL is replicated without its session variables, as in https://github.com/percona/percona-xtradb-cluster/pull/2366
-    rows(0, 'SET SESSION system_versioning_alter_history = KEEP; ALTER TABLE shop.prices ADD note INT')
+    lab.sql(0, "SET SESSION innodb_strict_mode = ON; ALTER TABLE shop.prices #{(1..230).map { |n| "ADD c#{n} VARCHAR(10)" }.join(', ')}")
 
     wait('status to name the account and the table') { status_text.then { |text| %w[MembersDiffer clerk shop.prices].all? { |word| text.include?(word) } } }
     rows(0, 'DROP USER clerk; DROP TABLE shop.prices')

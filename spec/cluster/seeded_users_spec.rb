@@ -5,7 +5,7 @@ require_relative 'support/cluster_helpers'
 # Users that the manifest creates, changes and removes, and the logs of their activity.
 RSpec.describe 'seeded users', type: :cluster do
   reader = { 'role' => 'reader', 'password' => 'the first secret', 'max_connections' => 2 }
-  users = { 'metrics' => reader, 'dump' => { 'role' => 'backup', 'password' => 'x' }, 'former' => { 'role' => 'admin', 'password' => 'x' } }
+  users = { 'metrics' => reader, 'login' => { 'role' => 'minimal', 'password' => 'x' }, 'former' => { 'role' => 'admin', 'password' => 'x' } }
   log_everything = { 'general_log' => 1, 'general_log_file' => '/var/vcap/sys/log/mariadb/general.txt', 'slow_query_log' => 1,
                  'slow_query_log_file' => '/var/vcap/sys/log/mariadb/slow.txt', 'long_query_time' => 0 }
   ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::MINIMAL, properties: { 'mariadb.seeded_users' => users, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } })
@@ -18,9 +18,7 @@ RSpec.describe 'seeded users', type: :cluster do
     expect(sql_as('metrics', 'the first secret', 'SELECT COUNT(*) > 0 FROM mysql.global_priv; SHOW PROCESSLIST; SHOW BINLOG STATUS').status).to eq(0)
     expect(sql_as('metrics', 'the first secret', 'CREATE DATABASE mine').err).to include('ERROR 1044')
     expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'")).to eq('2')
-    dump = lab.exec(0, 'mariadb-dump', '--no-defaults', '-h', lab.address(0), '-u', 'dump', '-px', '--single-transaction', '--routines', '--triggers', '--events', '--all-databases')
-    expect([dump.status, dump.out]).to match([0, /CREATE TABLE/])
-    expect(sql_as('dump', 'x', 'CREATE DATABASE mine').err).to include('ERROR 1044')
+    expect(sql_as('login', 'x', 'CREATE DATABASE mine').err).to include('ERROR 1044')
     expect(sql_as('former', 'x', 'CREATE DATABASE theirs').status).to eq(0)
   end
 
@@ -34,7 +32,7 @@ RSpec.describe 'seeded users', type: :cluster do
     expect(sql_as('former', 'x', 'SELECT 1').err).to include('ERROR 1045')
     expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'")).to eq('5')
     # A user that is merely dropped from the manifest stays unchanged.
-    expect(sql_as('dump', 'x', 'SELECT 1').status).to eq(0)
+    expect(sql_as('login', 'x', 'SELECT 1').status).to eq(0)
     expect(log(0)).to match(/seeded=".*removed user former@%/)
     lab.sql(0, 'CREATE DATABASE by_the_administrator')
     audit = lab.exec(0, 'cat', '/var/vcap/sys/log/mariadb/server_audit.log').out
@@ -74,7 +72,7 @@ RSpec.describe 'seeded users', type: :cluster do
 
   it 'are updated by a single session that waits for running DDL' do
     sessions = ->(pattern) { value(0, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE '#{pattern}' AND ID <> CONNECTION_ID()").to_i }
-    lab.sql(0, 'CREATE DATABASE x; CREATE TABLE x.locked (a INT)')
+    lab.sql(0, 'CREATE DATABASE x; CREATE TABLE x.locked (a INT PRIMARY KEY)')
     locks = Thread.new { lab.sql(0, 'LOCK TABLES x.locked READ; SELECT SLEEP(60)', limit: 90) }
     wait('the lock to be taken') { sessions['SELECT SLEEP%'] == 1 }
     alters = Thread.new { lab.sql(0, 'ALTER TABLE x.locked ADD b INT', limit: 90) }

@@ -105,11 +105,11 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   # Covers: T14
   it 'copies correctly while databases are dropped, recreated and emptied during the SST' do
-    rows(0, ConcurrentDdl::SETUP)
+    without_guards { rows(0, ConcurrentDdl::SETUP) }
     [0, 1].each { |i| rows(i, ConcurrentDdl::FLUSH) }
     source = with_backup_stream_held([0, 1], ConcurrentDdl::MOVED_FILE) do |held|
       start_sst_to_mysql2
-      wait('the donor to stream the table') { held.call.first }.tap { |i| rows(i, ConcurrentDdl::DURING_COPY) }
+      wait('the donor to stream the table') { held.call.first }.tap { |i| without_guards([0, 1]) { rows(i, ConcurrentDdl::DURING_COPY) } }
     end
     wait_healthy(limit: 240)
     expect(lab.exec(source, 'cat', data_path(nil, 'mariabackup.backup.log')).out).to include(ConcurrentDdl::MOVED_LOG_TEXT)

@@ -32,7 +32,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
 
     it 'seeds databases and users, who can log in remotely', :gate do
       address = lab.address(0)
-      login = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e', 'CREATE TABLE shop.t (a INT); SELECT CURRENT_USER()')
+      login = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e', 'CREATE TABLE shop.t (a INT PRIMARY KEY); SELECT CURRENT_USER()')
       expect(login.out).to include('app@%'), login.to_s
       other = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e', 'CREATE DATABASE other')
       expect(other.err).to include('Access denied')

@@ -46,9 +46,8 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
 
   it 'is scraped with the example Prometheus configuration, which finds the writer and the expiring certificate' do
     writer = admin_sql("SELECT #{Lab::MEMBER_NAME}").out.strip
-    client = variable('galera_agent_client')
-    credentials = { 'ca.pem' => client['ca'], 'client.pem' => client['certificate'], 'client.key' => client['private_key'],
-                    'agent-password' => "#{variable('galera_agent_password')}\n", 'proxy-password' => "#{variable('proxy_stats_password')}\n" }
+    credentials = { 'ca.pem' => variable('galera_ca')['certificate'], 'monitoring-password' => "#{variable('galera_monitoring_password')}\n",
+                    'proxy-password' => "#{variable('proxy_stats_password')}\n" }
     Prometheus.run(lab, credentials) do |prometheus|
       wait('all targets to be scraped') { prometheus.labels('up == 1', 'instance').size == 5 }
       wait("#{writer} to be the only writer") { prometheus.labels('mariadb_galera_writer == 1', 'member') == [writer] }
@@ -169,12 +168,12 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     let(:earlier) { YAML.load_file(File.join(lab.dir, 'variables.yml')).select { |_, it| it.is_a?(Hash) } }
     let(:later) do
       file = File.join(lab.dir, 'later.yml')
-      Lab::Variables.new(file, JSON.parse(ClusterSpec.certificate_variables.to_json.sub('galera-ca', 'next-ca')))
+      Lab::Variables.new(file, JSON.parse(ClusterSpec.certificate_variables.to_json.gsub(/galera(-replication)?-ca/, 'next\1-ca')))
       YAML.load_file(file)
     end
 
     def logs = lab.members.product(%w[mariadb/galera-start.log galera-agent/galera-agent.log proxy/galera-proxy.log]).map { |source| log(*source) }
-    def leaves(part) = later.except('galera_ca').to_h { |name, it| [earlier[name][part], it[part]] }
+    def leaves(part) = later.except('galera_ca', 'galera_replication_ca').to_h { |name, it| [earlier[name][part], it[part]] }
     def processes = lab.vms.map { |vm| %w[mariadbd galera-start galera-agent galera-proxy haproxy].map { |name| vm.exec('pgrep', '-ox', name).out } }
 
     # Replaces the texts in all TLS files, and waits until every program has logged the event.
@@ -192,7 +191,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     # Installs the replication certificate, key and trusted CAs of mysql/1.
     def install_replication_files(variables, trusts: [earlier])
       own = variables['galera_replication']
-      { '.pem' => own['certificate'], '.key' => own['private_key'], '-ca.pem' => trusts.map { |it| it['galera_ca']['certificate'] }.join }
+      { '.pem' => own['certificate'], '.key' => own['private_key'], '-ca.pem' => trusts.map { |it| it['galera_replication_ca']['certificate'] }.join }
         .each { |ending, text| lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication#{ending}", stdin: text) }
     end
 
@@ -227,15 +226,15 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
 
     # Covers: C3
     it 'rotates the CA under load without any restart, and rejects a key that does not match its certificate' do
-      old, new = [earlier, later].map { |it| it['galera_ca']['certificate'] }
+      authorities = %w[galera_ca galera_replication_ca].to_h { |name| [earlier, later].map { |it| it[name]['certificate'] } }
       before = [processes, failed_handshakes]
       under_load(0) do
-        replace({ old => old + new }, 'reloaded')
+        replace(authorities.to_h { |old, new| [old, old + new] }, 'reloaded')
         replace(leaves('private_key'), 'reload_failed')
         expect_certificates(earlier)
         expect(logs.join).not_to include('PRIVATE KEY')
         replace(leaves('certificate'), 'reloaded')
-        replace({ old => '' }, 'reloaded')
+        replace(authorities.transform_values { '' }, 'reloaded')
         written = value(0, 'SELECT COUNT(*) FROM ledger.entries')
         wait('the client to keep writing') { value(0, 'SELECT COUNT(*) FROM ledger.entries') != written }
       end

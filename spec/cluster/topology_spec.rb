@@ -90,21 +90,22 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     wait_healthy
   end
 
-  it 'refuses to restart the last serving member while the others are stopped' do
+  it 'refuses to restart or recreate the last serving member while the others are stopped' do
     last, *others = lab.members
     others.each { |i| lab.stop(i) }
     expect { lab.restart(last) }.to raise_error(Lab::TaskError, /drain.*would wait for the stopped members.*bosh start/m)
+    expect { lab.recreate(last, drain: true) }.to raise_error(Lab::TaskError, /pre-stop.*would wait for the stopped members/m)
+    expect { lab.agent(last).drain(resize: true) }.to raise_error(Lab::TaskError, /would wait for the stopped members/m)
     expect(serving).to eq([last])
     others.each { |i| lab.start(i, await: false) }
     expect_complete_cluster
   end
 
-  it 'scales in after the other members were stopped, as the refusal advises, and recovers from a failed scale-out' do
+  it 'scales in after the other members were stopped, and recovers from a failed scale-out' do
     survivor, *others = lab.members
     placement = azs(lab.vm(survivor).instance['az'])
     others.each { |i| lab.stop(i) }
-    expect { deploy_with(placement, nodes: 1) }.to raise_error(Lab::TaskError, /drain.*If BOSH has deleted them.*--skip-drain/m)
-    deploy_with(placement, nodes: 1, skip_drain: true)
+    deploy_with(placement, nodes: 1)
     write(survivor, 'after the scale-in')
 
     lab.exec(survivor, 'nft', 'add table inet sst; add chain inet sst out { type filter hook output priority 0; }; add rule inet sst out tcp dport 4444 drop')

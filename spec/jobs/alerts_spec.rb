@@ -18,6 +18,7 @@ RSpec.describe 'Alert rules' do
                'consecutive_crashes' => 0, 'crashes_total' => 0, 'disk_fault' => 0, 'disk_sync_seconds' => 0.01, 'disk_size_bytes' => 50 * gib,
                'disk_free_bytes' => 6 * gib, 'disk_free_inodes' => 100_000, 'ephemeral_disk_free_bytes' => gib, 'certificate_remaining_seconds' => 30 * 86_400,
                'backup_job_running' => 1, 'backup_recovery_window_broken' => 0,
+               'backup_recovery_window_start_timestamp_seconds' => 0, 'backup_keep_for_seconds' => 86_400,
                'backup_failing' => 0, 'backup_verified' => member == 'mysql/2' ? 1 : 0, 'backup_binlog_archive_behind' => member == 'mysql/2' ? 0 : 1,
                'mysql_global_status_threads_connected' => 10, 'mysql_global_variables_max_connections' => 100, 'peer_voting{peer="arbitrator/0"}' => 1,
                **(members - [member]).to_h { |peer| [%(peer_reachable{peer="#{peer}",port="agent"}), 1] } }]
@@ -87,6 +88,8 @@ RSpec.describe 'Alert rules' do
     'stopped binlog archiving' => [[no_archiver], ['GaleraBinlogArchivingBehind']],
     'a broken recovery window' => [[[members, { 'backup_recovery_window_broken' => 1 }]], ['GaleraRecoveryWindowBroken']],
     'a recovery window that a new backup repairs within 10 minutes' => [[[members, { 'backup_recovery_window_broken' => '1x9 0' }]], []],
+    'a recovery window that has shrunk' => [[[members, { 'backup_recovery_window_start_timestamp_seconds' => 200 }]], ['GaleraRecoveryWindowShort']],
+    'a backup that retention deletes' => [[[members, { 'backup_recovery_window_start_timestamp_seconds' => 200, 'backup_keep_for_seconds' => 60 }]], []],
     'a stopped backup job' => [[job_stopped['mysql/0']], ['GaleraBackupJobStopped mysql/0']],
     'backup jobs that are all stopped' => [[job_stopped[members]], members.map { |member| "GaleraBackupJobStopped #{member}" }],
     'a backup job that is restarted' => [[['mysql/0', { 'backup_job_running' => '0x2 1' }]], []],

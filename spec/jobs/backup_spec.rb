@@ -5,7 +5,7 @@ require_relative 'support/rendering'
 
 RSpec.describe 'job backup', type: :rendering do
   def check_backup_config(properties)
-    _, stderr, status = check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: Rendering::BACKUP_KEY.merge(properties)))
+    _, stderr, status = check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: Rendering::LOCAL_BACKUPS.merge(properties)))
     [status.exitstatus, stderr]
   end
 

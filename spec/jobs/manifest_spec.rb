@@ -46,12 +46,12 @@ RSpec.describe 'templates/', type: :rendering do
   end
 
   # Pairs that contradict each other.
-  exclusive = [%w[colocated-proxy no-proxy], *ops.keys.grep(/\Atls-/).map { |name| ['no-tls', name] }]
+  exclusive = [%w[backup-binlogs backup-local], %w[colocated-proxy no-proxy], *ops.keys.grep(/\Atls-/).map { |name| ['no-tls', name] }]
   # No ops file, each one, each pair, and the largest sets. Conflicts show up in pairs, and all subsets would be thousands.
   combinations = (0..2).flat_map { |n| ops.keys.sort.combination(n).to_a }
-  combinations += %w[colocated-proxy no-proxy].product([['no-tls'], ops.keys.grep(/\Atls-/)]).map { |excluded| ops.keys.sort - excluded.flatten }
+  combinations += %w[colocated-proxy no-proxy].product([['no-tls'], ops.keys.grep(/\Atls-/)]).map { |excluded| ops.keys.sort - excluded.flatten - ['backup-local'] }
   combinations.reject! { |names| exclusive.any? { |pair| (pair - names).empty? } }
-  combinations.reject! { |names| names.include?('backup-binlogs') && !names.include?('backup') }
+  combinations.reject! { |names| names.any?(/\Abackup-/) && !names.include?('backup') }
   combinations.each do |names|
     describe "deployment.yml with #{names.empty? ? 'no ops file' : names.join(', ')}" do
       it 'uses only jobs of this release and properties that they declare' do
@@ -74,9 +74,9 @@ RSpec.describe 'templates/', type: :rendering do
 
       it 'renders' do
         groups = interpolated_groups(*names)
-        # backup-binlogs.yml leaves the choice of a shared repository to the operator.
+        # backup.yml leaves the choice of storage to the operator.
         backup = groups.flat_map { |group| group['jobs'] }.find { |job| job['name'] == 'backup' }
-        backup['properties']['s3'] = { 'bucket' => 'backups' } if names.include?('backup-binlogs')
+        backup['properties']['s3'] = { 'bucket' => 'backups' } if backup && !names.include?('backup-local')
         render_all(groups)
       end
     end

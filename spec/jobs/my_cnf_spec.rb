@@ -11,7 +11,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   pem = '/var/vcap/jobs/mariadb/config/tls'
   tls = { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }, 'server' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } }
   stream = '/var/vcap/packages/mariadb-galera/bin/galera-stream'
-  mariabackup_options = { 'sst-initial-timeout' => '0', 'sst-log-archive' => '0', 'decompressor' => "#{stream} unpack" }
+  mariabackup_options = { 'sst-initial-timeout' => '0', 'sst-log-archive' => '0', 'decompressor' => "#{stream} unpack --config /var/vcap/jobs/mariadb/config/member.yml" }
   sst_files = { 'ssl-mode' => 'VERIFY_CA', 'tca' => "#{pem}/replication-ca.pem", 'tcert' => "#{pem}/replication.pem", 'tkey' => "#{pem}/replication.key" }
 
   it 'matches the golden files for a single node and for TLS' do

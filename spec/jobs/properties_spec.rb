@@ -123,11 +123,11 @@ RSpec.describe 'properties', type: :rendering do
     it 'can connect from any host by default, and have databases with role schema' do
       expect(seed({ 'role' => 'admin', 'password' => 'x' })).to eq([{ 'name' => 'app', 'host' => '%', 'password' => 'x', 'role' => 'admin' }])
       expect(seed({ 'role' => 'schema', 'password' => 'x', 'host' => 'localhost', 'databases' => %w[a b] }))
-        .to eq([{ 'name' => 'app', 'host' => 'localhost', 'password' => 'x', 'role' => 'schema', 'databases' => %w[a b] }])
+        .to eq([{ 'name' => 'app', 'host' => 'localhost', 'password' => 'x', 'role' => 'schema', 'databases' => %w[a b], 'may_create' => [] }])
     end
 
     it 'can have a connection limit, and can be removed' do
-      expect(seed({ 'role' => 'backup', 'password' => 'x', 'max_connections' => 3 }).first).to include('role' => 'backup', 'max_connections' => 3)
+      expect(seed({ 'role' => 'reader', 'password' => 'x', 'max_connections' => 3 }).first).to include('role' => 'reader', 'max_connections' => 3)
       remove = ->(*names) { render('mariadb', 'config/seed.yml', properties: { 'removed_users' => names, 'seeded_users' => { 'app' => { 'role' => 'reader', 'password' => 'x' } } }) }
       expect(JSON.parse(remove.('old', Rendering::SPECIAL_CHARS))['removed_users']).to eq(['old', Rendering::SPECIAL_CHARS])
     end

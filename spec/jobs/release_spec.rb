@@ -7,7 +7,7 @@ RSpec.describe 'The release', type: :rendering do
   pem = { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }
   full_properties = { 'mariadb' => { 'tls' => { 'replication' => pem, 'server' => pem } },
                  'galera-agent' => { 'password' => 'x', 'tls' => { 'ca' => 'CA', 'server' => pem.except('ca'), 'client' => pem.except('ca') } }, 'bootstrap' => {},
-                 'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'arbitrator' => {}, 'report' => {}, 'backup' => Rendering::BACKUP_KEY }
+                 'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'arbitrator' => {}, 'report' => {}, 'backup' => Rendering::LOCAL_BACKUPS }
 
   define_method(:jobs) { jobs }
   define_method(:files_of) { |name| render_unvalidated(name, properties: full_properties.fetch(name, {})) }
@@ -52,8 +52,9 @@ RSpec.describe 'The release', type: :rendering do
         expect(status).to be_success, output
       end
 
-      it 'has scripts that only exec an executable of this release' do
-        templates.grep(%r{\Abin/}).each do |file|
+      it 'has entry points that only exec an executable of this release' do
+        # These two wrap the firewall's and MariaDB's programs.
+        (templates.grep(%r{\Abin/}) - %w[bin/close-admin-port bin/wsrep_sst_paused_backup]).each do |file|
           lines = read('jobs', job, 'templates', file).lines
           expect(lines.size).to be <= 10
           # galera-ctl finds the configuration of the member or arbitrator on its VM.

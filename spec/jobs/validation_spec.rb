@@ -22,6 +22,7 @@ RSpec.describe 'Property validation', type: :rendering do
 
   # Returns the job's errors, one per line of the message. `given` maps dotted property names to values.
   define_method(:errors) do |name, given, **options|
+    given = { 'directory' => '/var/vcap/store/backups', **given } if name == 'backup' && (given.keys & %w[s3.bucket azure.container]).empty?
     properties = required.fetch(name, {}).merge(given).map { |path, value| nested(path, value) }.reduce({}) { |all, one| deep_merge(all, one) }
     render(name, "validation/#{name}", properties: properties, **options)
     []
@@ -114,7 +115,8 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'seeded_databases' => [{ 'name' => 'cf', 'username' => 'cf', 'password' => 'top-secret' }] }, /\Aseeded_databases\[0\]: .* move the user to seeded_users/],
       [{ 'seeded_databases' => ['x' * 65] }, /\Aseeded_databases\[0\]: expected a database name/],
       [{ 'seeded_users' => { 'app' => 'top-secret' } }, /\Aseeded_users.app: expected a map of role, password/],
-      [user.('role' => nil), /\Aseeded_users.app.role: expected admin, schema, reader, backup or minimal, found nothing/],
+      [user.('role' => nil), /\Aseeded_users.app.role: expected admin, schema, reader or minimal, found nothing/],
+      [user.('role' => 'reader', 'may_create' => ['views']), 'seeded_users.app.may_create: requires role schema.'],
       [user.('role' => 'schema-admin'), /\Aseeded_users.app.role: .* Write role: schema and databases/],
       [user.('schema' => 'cf'), /\Aseeded_users.app: expected the key role, .* found "schema"\. Write databases/],
       [user.('max_user_connections' => 3), /\Aseeded_users.app: .* Write max_connections/],
@@ -196,6 +198,7 @@ RSpec.describe 'Property validation', type: :rendering do
       *[nil, 'top-secret'].map { |key| [{ 'authentication.key' => key }, /\Aauthentication.key: expected one line of at least 20 characters/] },
       [{ 'authentication.old_keys' => ['top-secret'] }, /\Aauthentication.old_keys\[0\]: expected one line/],
       [{ 'keep_for' => 7 }, /\Akeep_for: .* For days, write 7d/],
+      [{ 'directory' => nil }, /\Adirectory: must be set, unless s3.bucket/],
       [{ 'keep' => 0 }, /\Akeep: expected a whole number from 1/],
       [{ 'interval' => '500ms' }, /\Ainterval: expected a duration from 1s/],
       [{ 'directory' => '/var/vcap/store2' }, /\Adirectory: must be below mounted_at/],
@@ -252,6 +255,11 @@ RSpec.describe 'Property validation', type: :rendering do
     expect(found.map { |line| line[/[^:]+/] }).to match_array(%w[port gcache_size stop_timeout tls.required])
   end
 
+  it "rejects backups of data with MariaDB's own encryption" do
+    check = ->(value) { errors('backup', {}, links: links(mariadb: { 'additional_my_cnf' => { 'mysqld' => { 'innodb-encrypt-tables' => value } } })) }
+    expect(%w[ON OFF].map(&check)).to match([[/sets innodb-encrypt-tables/], []])
+  end
+
   it "rejects archive_binlogs unless the repository is outside the members' own disks" do
     with_binlogs = links.tap { |all| all['mariadb']['properties']['binlog'] = { 'enabled' => true, 'gtid_mode' => true } }
     check = ->(given) { errors('backup', { 'archive_binlogs' => true, **given }, links: with_binlogs) }
@@ -283,7 +291,7 @@ RSpec.describe 'Property validation', type: :rendering do
   }.each do |property, values|
     it "accepts the same values for #{property} as galera-backup", :executables do
       by_template = values.select { |value| errors('backup', { property => value }).empty? }
-      by_executable = values.select { |value| check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: { property => value, **Rendering::BACKUP_KEY })).last.success? }
+      by_executable = values.select { |value| check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: { property => value, **Rendering::LOCAL_BACKUPS })).last.success? }
       expect(by_template).to eq(by_executable)
       expect(by_template.size).to be_between(8, values.size - 8)
     end

@@ -20,6 +20,9 @@ pub struct AgentConfig {
     /// Old password that the agent still accepts during a password rotation.
     #[serde(default)]
     pub previous_password: Option<Secret>,
+    /// Password of the read-only user `monitoring`.
+    #[serde(default)]
+    pub monitoring_password: Option<Secret>,
     /// Whether the health check reports a donor as healthy.
     pub available_when_donor: bool,
     /// Whether the health check reports a read-only server as healthy.

@@ -50,7 +50,13 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
     let agent = AgentState::start(config, member, config_dirs)?;
     let shared_poll = Arc::clone(&agent.cluster_poll);
     let peers = move || latest_poll(&shared_poll).map(|poll| poll.peers.clone()).unwrap_or_default();
-    spawn_scheduler(agent.member_config.clone(), &config.data_check, Arc::clone(&agent.consistency), peers)?;
+    spawn_scheduler(
+        agent.member_config.clone(),
+        &config.data_check,
+        Arc::clone(&agent.consistency),
+        Arc::clone(&agent.definitions),
+        peers,
+    )?;
     log::info("agent.listening", &[("address", &address), ("tls", &acceptor.is_some())]);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

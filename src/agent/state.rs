@@ -95,7 +95,8 @@ impl AgentState {
         };
         std::thread::Builder::new().name("observer".into()).spawn(move || observation_loop.run(&publish, &wakeups))?;
         let credentials =
-            BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref());
+            BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref())
+                .with_monitoring(config.monitoring_password.as_ref());
         let consistency = Arc::new(ConsistencyStore::open(&member_config.paths.state_dir));
         let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency))?;
         let agent = Arc::new(AgentState {

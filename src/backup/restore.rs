@@ -70,7 +70,8 @@ pub(crate) fn restore_cluster(
     consent: &RestoreConsent,
 ) -> Result<ProgramExit> {
     let backup = &point.stored.manifest;
-    if let Err(reason) = check_restore(&context.poll_members(), &context.member.instance, consent, backup.data_bytes) {
+    let bytes = backup.data_bytes.saturating_add(context.member.mariadb.initial_bytes);
+    if let Err(reason) = check_restore(&context.poll_members(), &context.member.instance, consent, bytes) {
         return Ok(print_refusal(&reason));
     }
     context.run_exclusively(BackupTask::Restore, || {
@@ -78,7 +79,7 @@ pub(crate) fn restore_cluster(
         let data = unpack_and_replay_to_restore_point(context, point)?;
         let (position, events) = assign_new_state_uuid(context, &data, point.gtids.highest_sequence())?;
         sync_filesystem(&data.path)?;
-        let size_bytes = DataDir::new(&data.path).size_bytes()?;
+        let size_bytes = DataDir::new(&data.path).estimate_sst_size_bytes()?;
         let restored = StagedRestore {
             backup_name: &backup.name,
             description: restore_proof_text(backup, &point.replay),

@@ -4,6 +4,7 @@
 //! not change in between are kept.
 
 use anyhow::Result;
+use host::sql::view_guard::lock_base_table;
 use host::sql::{LossyUtf8Column, quote_identifier, quote_literal};
 use mysql::Conn;
 use mysql::prelude::Queryable;
@@ -44,7 +45,9 @@ impl TableChecksumSample {
 /// Returns a table's `CREATE_TIME` and `UPDATE_TIME` as one string. Returns `None` if the query fails, or if the table
 /// changed so recently that another change could get the same one-second timestamp.
 fn table_change_times(server: &mut Conn, database: &str, table: &str) -> Option<String> {
-    let found = server.query_first(format!(
+    let mut transaction = server.start_transaction(mysql::TxOpts::default()).ok()?;
+    lock_base_table(&mut transaction, database, table).ok()?;
+    let found = transaction.query_first(format!(
         "SET STATEMENT max_statement_time = 10 FOR SELECT CONCAT_WS(' ', CREATE_TIME, UPDATE_TIME) FROM \
          information_schema.TABLES WHERE TABLE_SCHEMA = {} AND TABLE_NAME = {} AND TABLE_TYPE = 'BASE TABLE' \
          AND COALESCE(UPDATE_TIME, CREATE_TIME) < NOW() - INTERVAL 1 SECOND",
@@ -54,12 +57,15 @@ fn table_change_times(server: &mut Conn, database: &str, table: &str) -> Option<
     found.ok()?
 }
 
-/// Returns a table's row count and checksum, or `None` if the table does not exist.
+/// Returns a table's row count and checksum, or `None` if there is no such base table.
 pub(crate) fn checksum_table(server: &mut Conn, database: &str, table: &str) -> Result<Option<TableChecksum>> {
     let name = format!("{}.{}", quote_identifier(database), quote_identifier(table));
-    // Read-only, so that stored functions cannot write if the table has been replaced by a view.
     let mut transaction =
         server.start_transaction(mysql::TxOpts::default().set_access_mode(Some(mysql::AccessMode::ReadOnly)))?;
+    match lock_base_table(&mut transaction, database, table) {
+        Err(mysql::Error::MySqlError(_)) => return Ok(None),
+        other => other?,
+    }
     let summed: Option<(Vec<u8>, Option<u64>)> = transaction.query_first(format!("CHECKSUM TABLE {name}"))?;
     let Some((_, Some(checksum))) = summed else { return Ok(None) };
     let rows = transaction.query_first(format!("SELECT COUNT(*) FROM {name}"))?;

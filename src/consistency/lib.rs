@@ -6,9 +6,9 @@
 //! - [`schedule`], [`errand_election`]: decide when and on which member a data check runs.
 //! - [`store`]: persists the differences.
 
+mod altered_tables;
 pub mod data_check;
 pub mod definitions;
 pub mod errand_election;
 pub mod schedule;
 pub mod store;
-mod view_guard;

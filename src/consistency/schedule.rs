@@ -1,5 +1,6 @@
-//! Starts data checks automatically: a full check on `data_check.schedule`, and rechecks of the tables that are known
-//! to differ. A recheck clears a difference after a repair or restore, and stores the result on members that missed it.
+//! Starts data checks automatically: a full check on `data_check.schedule`, and rechecks of the tables that DDL
+//! has changed or that are known to differ. A recheck clears a difference after a repair or restore, and stores the result
+//! on members that missed it.
 //!
 //! Every agent runs this thread, but only the first Synced member starts checks.
 
@@ -19,11 +20,15 @@ use protocol::types::consistency::DataCheckSummary;
 use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::server_process::{ProcessId, ServerProcess};
 
-use crate::data_check::{CheckOptions, TableName, run_data_check, tables_with_differences};
+use crate::altered_tables::AlteredTables;
+use crate::data_check::{CheckOptions, CheckReport, TableName, TableOutcome, run_data_check, tables_with_differences};
+use crate::definitions::DefinitionMonitor;
 use crate::store::ConsistencyStore;
 
 /// File in the state directory that holds [`ScheduleState::covered_until`].
 const FILE_NAME: &str = "data-check-schedule.json";
+/// File in the state directory that holds [`AlteredTables::pending`].
+const ALTERED_FILE_NAME: &str = "altered-tables.json";
 const TICK_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay before the first retry of a scheduled check. Each further failure multiplies the delay by [`RETRY_FACTOR`].
 const FIRST_RETRY_DELAY_MS: u64 = 3_600_000;
@@ -63,7 +68,7 @@ struct ScheduleInputs {
     /// The Synced members of the primary component, in the order of the configuration.
     synced_members: Vec<SyncedMember>,
     in_maintenance: bool,
-    differing_tables: Vec<TableName>,
+    suspect_tables: Vec<TableName>,
 }
 
 #[derive(Debug)]
@@ -115,7 +120,7 @@ fn choose_check(instance: &str, inputs: &ScheduleInputs, state: &ScheduleState) 
         let pause = last.duration_ms.saturating_mul(RECHECK_PAUSE_FACTOR).max(MIN_RECHECK_INTERVAL_MS);
         has_member_joined || inputs.now.millis_since(last.finished_at) >= pause
     });
-    (is_recheck_due && !inputs.differing_tables.is_empty()).then_some(DueCheck::Recheck)
+    (is_recheck_due && !inputs.suspect_tables.is_empty()).then_some(DueCheck::Recheck)
 }
 
 fn covers_all_tables(summary: &DataCheckSummary) -> bool {
@@ -128,6 +133,7 @@ pub fn spawn_scheduler(
     member: MemberConfig,
     config: &DataCheckConfig,
     store: Arc<ConsistencyStore>,
+    definitions: Arc<DefinitionMonitor>,
     latest_poll: impl Fn() -> Vec<PeerStatus> + Send + 'static,
 ) -> Result<()> {
     let (schedule, rows_per_second) = (parse_schedule(config)?, NonZeroU64::new(config.rows_per_second));
@@ -135,10 +141,20 @@ pub fn spawn_scheduler(
         let content = std::fs::read(member.paths.state_dir.join(FILE_NAME)).unwrap_or_default();
         let persisted: Option<Timestamp> = serde_json::from_slice(&content).ok();
         let state = ScheduleState { covered_until: Timestamp(0), last_failure: None, last_recheck: None };
-        let mut scheduler = Scheduler { member, schedule, rows_per_second, store, state };
+        let content = std::fs::read(member.paths.state_dir.join(ALTERED_FILE_NAME)).unwrap_or_default();
+        let altered = AlteredTables::resume(serde_json::from_slice(&content).unwrap_or_default());
+        let mut pending = altered.pending();
+        let mut scheduler = Scheduler { member, schedule, rows_per_second, store, state, altered };
         scheduler.advance_covered_until(persisted.unwrap_or_else(clock::now));
         loop {
             std::thread::sleep(TICK_INTERVAL);
+            if let Some(digests) = scheduler.schedule.as_ref().and_then(|_| definitions.table_digests()) {
+                scheduler.altered.on_scan(digests, clock::now());
+            }
+            if scheduler.altered.pending() != pending {
+                pending = scheduler.altered.pending();
+                scheduler.persist(ALTERED_FILE_NAME, &pending);
+            }
             scheduler.on_tick(&latest_poll());
         }
     })?;
@@ -151,6 +167,7 @@ struct Scheduler {
     rows_per_second: Option<NonZeroU64>,
     store: Arc<ConsistencyStore>,
     state: ScheduleState,
+    altered: AlteredTables,
 }
 
 impl Scheduler {
@@ -176,9 +193,10 @@ impl Scheduler {
         let now = clock::now();
         let mut known = self.store.record();
         known.differences.extend(observations.iter().flat_map(|o| o.consistency.differences.iter().cloned()));
-        let mut differing_tables = tables_with_differences(&known);
-        differing_tables.sort();
-        differing_tables.dedup();
+        let mut suspect_tables = tables_with_differences(&known);
+        suspect_tables.extend(self.altered.due(now));
+        suspect_tables.sort();
+        suspect_tables.dedup();
         let synced_members = observations
             .iter()
             .filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary() && wsrep.is_synced()))
@@ -191,7 +209,7 @@ impl Scheduler {
             in_maintenance: !ClusterMaintenance::from_observations(observations.iter().copied())
                 .active_scopes()
                 .is_empty(),
-            differing_tables,
+            suspect_tables,
         }
     }
 
@@ -206,7 +224,7 @@ impl Scheduler {
     }
 
     fn run_recheck(&mut self, inputs: ScheduleInputs) {
-        let options = CheckOptions { tables: inputs.differing_tables, is_recheck: true, ..CheckOptions::default() };
+        let options = CheckOptions { tables: inputs.suspect_tables, is_recheck: true, ..CheckOptions::default() };
         self.run_check("recheck", options);
         let finished_at = clock::now();
         let duration_ms = finished_at.millis_since(inputs.now);
@@ -214,9 +232,14 @@ impl Scheduler {
     }
 
     /// Runs a check and logs its result. Returns `None` if the check failed.
-    fn run_check(&self, trigger: &str, options: CheckOptions) -> Option<DataCheckSummary> {
+    fn run_check(&mut self, trigger: &str, options: CheckOptions) -> Option<DataCheckSummary> {
         let options = CheckOptions { rows_per_second: self.rows_per_second, ..options };
-        let result = run_data_check(&self.member, &options, &mut |_| {}).map(|report| report.summary);
+        let result =
+            run_data_check(&self.member, &options, &mut |_| {}).map(|CheckReport { summary, tables, .. }| {
+                let compared = tables.iter().filter(|table| !matches!(table.outcome, TableOutcome::Incomplete { .. }));
+                compared.for_each(|table| self.altered.on_compared(&table.name));
+                summary
+            });
         match &result {
             Ok(summary) => log::info(
                 "data_check.finished",
@@ -237,8 +260,13 @@ impl Scheduler {
             return;
         }
         self.state.covered_until = time;
-        let path = self.member.paths.state_dir.join(FILE_NAME);
-        if let Err(e) = write_atomically(&path, time.0.to_string().as_bytes(), 0o640) {
+        self.persist(FILE_NAME, &time);
+    }
+
+    fn persist(&self, file_name: &str, value: &impl serde::Serialize) {
+        let write =
+            || write_atomically(&self.member.paths.state_dir.join(file_name), &serde_json::to_vec(value)?, 0o640);
+        if let Err(e) = write() {
             log::warn("data_check.persist_failed", &[("reason", &format!("{e:#}"))]);
         }
     }
@@ -264,7 +292,7 @@ mod tests {
             scheduled_at: Some(minutes_ago(1000)),
             synced_members: members(&[0, 1, 2]),
             in_maintenance: false,
-            differing_tables: vec![TableName { database: "shop".into(), table: "orders".into() }],
+            suspect_tables: vec![TableName { database: "shop".into(), table: "orders".into() }],
         }
     }
 
@@ -304,7 +332,7 @@ mod tests {
             (Some(1), 2000, Some((1000, 2, 3)), true),
         ] {
             let inputs =
-                ScheduleInputs { scheduled_at: scheduled.map(minutes_ago), differing_tables: vec![], ..inputs() };
+                ScheduleInputs { scheduled_at: scheduled.map(minutes_ago), suspect_tables: vec![], ..inputs() };
             let last_failure = failure.map(|(scheduled, finished, earlier_failures)| FailedCheck {
                 scheduled_at: minutes_ago(scheduled),
                 finished_at: minutes_ago(finished),

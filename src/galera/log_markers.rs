@@ -294,6 +294,14 @@ pub fn parse_startup_pid(line: &str) -> Option<i32> {
     number.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
+/// Returns whether a line is evidence that a server logs only before it opens its storage engines.
+pub(crate) fn is_startup_evidence(line: &str) -> bool {
+    ["as process", "start_prim is enabled", "Waiting for SST streaming"].iter().any(|marker| line.contains(marker))
+        || has_received_sst(line)
+        || sst_script_reports_ist(line)
+        || is_state_transfer_required(line)
+}
+
 /// Returns one marker per kind of line logged since the last server start, ordered by last occurrence.
 pub fn log_markers_of_last_run(log: &str) -> Vec<LogMarker> {
     let mut markers: Vec<LogMarker> = Vec::new();
@@ -303,6 +311,8 @@ pub fn log_markers_of_last_run(log: &str) -> Vec<LogMarker> {
         if kind == LogMarkerKind::ServerStarted {
             markers.clear();
         }
+        // Nothing follows the end of a real shutdown, but Galera's last view would follow a client's copy of that line.
+        markers.retain(|marker| marker.kind != LogMarkerKind::InnodbShutdownComplete);
         let earlier = markers.iter().position(|e| e.kind == kind).map(|at| markers.remove(at));
         let count = earlier.as_ref().map_or(0, |e| e.count).saturating_add(1);
         // The rest of the message can contain the row's values.

@@ -6,6 +6,11 @@
 //! On the first line of such a message, the client's text stays readable but its spaces are replaced. That is enough
 //! because every log marker used in a decision contains a space. Following lines that may come from the client are
 //! masked completely.
+//!
+//! No list of such messages is complete. The lines from which starts, bootstraps and state transfers are recorded
+//! therefore count only where no client can have written: see [`mask_forged_startup_evidence`].
+
+use crate::log_markers::{is_startup_evidence, parse_startup_pid};
 
 /// Prefixes of log messages that contain client text: a failed DDL (logged by Galera and by the applier), both sides of
 /// a conflict (`wsrep_log_conflicts`), and a failed scheduled event.
@@ -59,6 +64,25 @@ pub fn mask_client_text(log: &mut [u8]) {
             None => {}
         }
         offset += length;
+    }
+}
+
+/// Masks startup evidence outside a startup, in place.
+///
+/// A startup begins at a line with `start_token`, a secret that the supervisor logs before each start. It ends when
+/// InnoDB opens or another member's error message arrives, which is before any client text can reach the log.
+/// `has_manual_start` must not come from the log, and makes the server's own first line begin a startup too.
+pub fn mask_forged_startup_evidence(log: &mut [u8], start_token: Option<&str>, has_manual_start: bool) {
+    let mut is_startup = false;
+    for line in log.split_mut(|byte| *byte == b'\n') {
+        let text = String::from_utf8_lossy(line);
+        let has_token = start_token.is_some_and(|token| text.contains(token));
+        let is_manual_start = has_manual_start && parse_startup_pid(&text).is_some();
+        let ends_startup = text.contains("] InnoDB: ") || text.contains(" vote on ");
+        is_startup = (is_startup || has_token || is_manual_start) && !ends_startup;
+        if !is_startup && is_startup_evidence(&text) {
+            line.iter_mut().for_each(|byte| mask_if_equal(byte, b' '));
+        }
     }
 }
 
@@ -255,5 +279,22 @@ mod tests {
         let mut masked = log.clone().into_bytes();
         mask_client_text(&mut masked);
         assert_eq!(masked.len(), log.len());
+    }
+
+    #[test]
+    fn startup_evidence_counts_only_before_clients_can_write() {
+        let bootstrap = "Starting MariaDB as process 8\nWSREP: start_prim is enabled\n";
+        let rows = [
+            ("secret\n", false, true),
+            ("secret\n[Note] InnoDB: started\nan unknown message '\n", false, false),
+            ("secret\nMember 1 initiates vote on x: '\n", false, false),
+            ("the log was rotated\n", false, false),
+            ("secret\n[Note] InnoDB: started\n", true, true),
+        ];
+        for (before, has_manual_start, counts) in rows {
+            let mut log = format!("{before}{bootstrap}").into_bytes();
+            mask_forged_startup_evidence(&mut log, Some("secret"), has_manual_start);
+            assert_eq!(log_markers_of_last_run(&masked_to_string(&log)).len(), if counts { 2 } else { 0 }, "{before}");
+        }
     }
 }

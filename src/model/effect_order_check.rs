@@ -38,7 +38,7 @@ fn effect_kind(effect: &Effect) -> Option<EffectKind> {
         Effect::MoveGvwstate => MoveGvwstate,
         Effect::WriteJointView(_) | Effect::WritePcRecoveryView { .. } => WriteGvwstate,
         Effect::StartServer(_) | Effect::Promote(_) => StartOrPromote,
-        Effect::QuarantineDatadir
+        Effect::QuarantineDatadir { .. }
         | Effect::CopyStateIntoDatadir
         | Effect::StopServer(_)
         | Effect::RemoveFence

@@ -144,7 +144,7 @@ impl SimWorld {
                     let use_new_uuids = use_new_uuids && self.mutation != Some(SupervisorMutation::ReuseGcommUuids);
                     node.synthetic_view = Some(if use_new_uuids { view.with_new_member_uuids() } else { view });
                 }
-                Effect::QuarantineDatadir => {
+                Effect::QuarantineDatadir { .. } => {
                     node.replace_datadir(None, SimGrastate::default());
                     if !self.update_state(i, MemberState::reset_local_data_fields) {
                         return false;

@@ -15,4 +15,5 @@ pub mod bosh_hooks;
 pub mod coordinator;
 pub mod daemon;
 pub mod deploy_checks;
+pub mod quarantine;
 pub mod view_change;

@@ -346,6 +346,21 @@ groups:
       description: Recent commits cannot be restored until a new backup is taken. Run `galera-ctl status` for the reason.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraRecoveryWindowBroken.md"
 
+  # Retention never moves the start into keep_for. A new cluster's window is short too, but its start does not move.
+  - alert: GaleraRecoveryWindowShort
+    expr: |
+      group by (deployment, cluster) (
+        time() - mariadb_galera_backup_recovery_window_start_timestamp_seconds < mariadb_galera_backup_keep_for_seconds
+        and mariadb_galera_backup_recovery_window_start_timestamp_seconds
+          > min_over_time(mariadb_galera_backup_recovery_window_start_timestamp_seconds[15d])
+      )
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: The recovery window of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is shorter than keep_for
+      description: Earlier points in time can no longer be restored. Run `galera-ctl backup list` to see what remains.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraRecoveryWindowShort.md"
+
   - alert: GaleraClusterAtRisk
     expr: |
       group by (deployment, cluster, code) (

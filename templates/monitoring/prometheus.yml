@@ -10,12 +10,10 @@ scrape_configs:
 - job_name: galera-agent
   scheme: https
   basic_auth:
-    username: galera-agent
-    password_file: agent-password
+    username: monitoring
+    password_file: monitoring-password
   tls_config:
     ca_file: ca.pem
-    cert_file: client.pem
-    key_file: client.key
     server_name: galera-agent
   static_configs:
   # Every member and arbitrator.

@@ -1,6 +1,6 @@
 ---
-# Nightly backups and verification, and the backup and verify errands. Backups are stored on a member's own disk unless
-# you set `directory` to a share or apply templates/backup-s3.yml. See docs/src/how-to/back-up/configure.md.
+# Nightly backups and verification, and the backup and verify errands. Also choose the storage: apply
+# templates/backup-s3.yml or backup-local.yml, or set `directory` to a share. See docs/src/how-to/back-up/configure.md.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:

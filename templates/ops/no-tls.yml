@@ -12,6 +12,8 @@
 - type: remove
   path: /variables/name=galera_ca
 - type: remove
+  path: /variables/name=galera_replication_ca
+- type: remove
   path: /variables/name=galera_replication
 - type: remove
   path: /variables/name=mariadb_server

@@ -6,8 +6,8 @@ require_relative 'cluster_helpers'
 
 # Helpers for specs of the backup job.
 module BackupHelpers
-  OPS = (ClusterSpec::MINIMAL + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')]).freeze
-  BINLOG_OPS = [*OPS, File.join(RELEASE_DIR, 'templates/ops/backup-binlogs.yml')].freeze
+  OPS = (ClusterSpec::MINIMAL + Lab::OpsFiles.named('backup', 'backup-local')).freeze
+  BINLOG_OPS = (ClusterSpec::MINIMAL + Lab::OpsFiles.named('backup', 'backup-binlogs')).freeze
   # Properties that keep the repository on the lab's share, which is `share` in the lab's directory on the host.
   SHARE = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share', 'backup.interval' => '1s' }.freeze
   RUN = 'galera-ctl backup'

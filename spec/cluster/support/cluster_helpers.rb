@@ -17,6 +17,8 @@ module ClusterSpec
   MINIMAL = Lab::OpsFiles.minimal.freeze
   MINIMAL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
   MINIMAL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
+  # Properties of a cluster whose operator has turned the guard settings off.
+  UNGUARDED = { 'mariadb.additional_my_cnf.mysqld.wsrep_mode' => '' }.freeze
   LEDGERS = {}
 
   # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so
@@ -50,7 +52,7 @@ module ClusterSpec
 
   # The gate tests what the release ships. Its labs may add jobs to the default manifest, but not take anything away.
   def self.require_default_manifest(options)
-    removals = options.fetch(:ops) - Lab::OpsFiles.default('backup', 'backup-binlogs', 'smoke-tests')
+    removals = options.fetch(:ops) - Lab::OpsFiles.default('backup', 'backup-local', 'backup-binlogs', 'smoke-tests')
     raise "examples tagged :gate need the default manifest, not #{removals} or nodes: #{options[:nodes].inspect}" if removals.any? || options[:nodes]
   end
 
@@ -60,6 +62,13 @@ module ClusterSpec
     result = lab.sql(instance, statement)
     raise "#{instance}: #{statement}: #{result}" unless result.ok?
     result.out.lines.map { |l| l.chomp.split("\t") }
+  end
+
+  # Turns the guard settings off while the block sets up something that they refuse.
+  def without_guards(members = lab.members)
+    mode = value(members.first, 'SELECT @@wsrep_mode')
+    members.each { |i| rows(i, "SET GLOBAL wsrep_mode = ''") }
+    yield.tap { members.each { |i| rows(i, "SET wsrep_sync_wait = 1; SELECT 1; SET GLOBAL wsrep_mode = '#{mode}'") } }
   end
 
   def value(instance, statement) = rows(instance, statement).dig(0, 0)
@@ -236,7 +245,7 @@ module ClusterSpec
     write(0, "before the view #{SecureRandom.hex(4)}")
     expect_nothing_lost
     lab.monit(instance, 'unmonitor', 'mariadb')
-    rows(instance, "SET wsrep_on = OFF; UPDATE mysql.wsrep_cluster SET view_seqno = #{wsrep(instance, 'last_committed')} + #{by}")
+    rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; UPDATE mysql.wsrep_cluster SET view_seqno = #{wsrep(instance, 'last_committed')} + #{by}")
     lab.kill(instance)
   end
 

@@ -21,6 +21,7 @@ All programs:
   donor.chosen: The supervisor restricted the choice of donor to the listed members. Members are excluded as donors if they are blocked, are missing tables or run a newer MariaDB version.
   donor.incomplete: Some tables are missing on every member that could act as a donor.
   donor.preferred: The supervisor asked Galera to prefer the listed members as donors.
+  error_log.mark_failed: The supervisor could not mark the start of `mariadbd` in the error log, and cannot use that start as evidence.
   error_log.fsync_failed: MariaDB's error log could not be flushed to disk.
   mariadbd.adopted: The supervisor took over a `mariadbd` that was already running.
   mariadbd.started: The supervisor started `mariadbd`.

@@ -17,6 +17,7 @@ module Rendering
   REJECTED_PROPERTIES = %w[engine_config tls.galera].freeze
   # The backup job's only required property.
   BACKUP_KEY = { 'authentication' => { 'key' => 'k' * 20 } }.freeze
+  LOCAL_BACKUPS = BACKUP_KEY.merge('directory' => '/var/vcap/store/backups').freeze
   JOBS = Hash.new { |jobs, name| jobs[name] = JobTemplates::Job.new(RELEASE_DIR, name) }
 
   def job(name) = JOBS[name]

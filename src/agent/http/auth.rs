@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use axum::http::header::{ORIGIN, WWW_AUTHENTICATE};
 use axum::middleware::Next;
 use axum::response::Response;
+use host::agent_api::routes::{METRICS, STATUS_PAGE};
 
 use super::connections::ConnectionAuth;
 use super::credentials::BasicAuthCredentials;
@@ -12,6 +13,10 @@ use super::responses::error_response;
 
 /// Middleware that requires Basic auth and rejects browser requests that have an `Origin` header.
 pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, next: Next) -> Response {
+    // The connection stays anonymous, so that monitoring cannot take the members' slots.
+    if is_monitoring_route(&request) && credentials.matches_monitoring_headers(request.headers()) {
+        return next.run(request).await;
+    }
     if !credentials.matches_headers(request.headers()) {
         return unauthorized_response();
     }
@@ -23,6 +28,21 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
         auth.mark_authenticated();
     }
     next.run(request).await
+}
+
+/// Middleware for a connection that lacks a required client certificate. The allowed routes still require a password.
+pub(super) async fn allow_only_monitoring(request: Request, next: Next) -> Response {
+    if is_monitoring_route(&request) {
+        return next.run(request).await;
+    }
+    error_response(
+        StatusCode::FORBIDDEN,
+        format!("a client certificate is required, except for {STATUS_PAGE} and {METRICS}"),
+    )
+}
+
+fn is_monitoring_route(request: &Request) -> bool {
+    [STATUS_PAGE, METRICS].contains(&request.uri().path())
 }
 
 pub(crate) fn unauthorized_response() -> Response {

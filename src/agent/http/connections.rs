@@ -28,7 +28,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use super::status_page_only::allow_only_status_page;
+use super::auth::allow_only_monitoring;
 use super::tls::{AcceptedStream, TlsOrPlaintextAcceptor};
 use super::write_timeout::WriteTimeoutStream;
 
@@ -209,7 +209,7 @@ async fn serve_connection(
         }
     };
     let routes = match accepted {
-        Ok(AcceptedStream::TlsWithoutCertificate(_)) => routes.layer(from_fn(allow_only_status_page)),
+        Ok(AcceptedStream::TlsWithoutCertificate(_)) => routes.layer(from_fn(allow_only_monitoring)),
         _ => routes,
     };
     let mut http = hyper::server::conn::http1::Builder::new();

@@ -1,4 +1,4 @@
-//! Verifies Basic auth credentials and proxy keys for the agent API, which has a single user.
+//! Verifies Basic auth credentials and proxy keys for the agent API.
 
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
@@ -9,24 +9,42 @@ use subtle::ConstantTimeEq;
 
 /// The `user:password` strings that the agent accepts for Basic auth.
 #[derive(Debug)]
-pub struct BasicAuthCredentials(Vec<String>);
+pub struct BasicAuthCredentials {
+    full: Vec<String>,
+    read_only: Option<String>,
+}
 
 impl BasicAuthCredentials {
     /// Builds credentials that accept `username` with `password`, and also with `previous` during a password rotation.
     pub fn new(username: &str, password: &Secret, previous: Option<&Secret>) -> BasicAuthCredentials {
         let accepted = [Some(password), previous].into_iter().flatten();
-        BasicAuthCredentials(accepted.map(|password| format!("{username}:{}", password.reveal())).collect())
+        let full = accepted.map(|password| format!("{username}:{}", password.reveal())).collect();
+        BasicAuthCredentials { full, read_only: None }
     }
 
-    /// Returns whether the `Authorization` header has valid credentials. Compares in constant time.
+    /// Adds the read-only user `monitoring`, if it has a password.
+    pub fn with_monitoring(self, password: Option<&Secret>) -> BasicAuthCredentials {
+        BasicAuthCredentials { read_only: password.map(|password| format!("monitoring:{}", password.reveal())), ..self }
+    }
+
+    /// Returns whether the `Authorization` header has the credentials for all routes.
     pub fn matches_headers(&self, headers: &HeaderMap) -> bool {
+        Self::contains(&self.full, headers)
+    }
+
+    pub(super) fn matches_monitoring_headers(&self, headers: &HeaderMap) -> bool {
+        Self::contains(self.read_only.as_slice(), headers)
+    }
+
+    /// Compares in constant time.
+    fn contains(accepted: &[String], headers: &HeaderMap) -> bool {
         let given = headers
             .get(AUTHORIZATION)
             .and_then(|value| value.to_str().ok())
             .and_then(|value| value.split_once(' '))
             .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))
             .and_then(|(_, encoded)| BASE64_STANDARD.decode(encoded.trim()).ok());
-        given.is_some_and(|given| self.0.iter().any(|known| given.ct_eq(known.as_bytes()).into()))
+        given.is_some_and(|given| accepted.iter().any(|known| given.ct_eq(known.as_bytes()).into()))
     }
 
     /// Returns whether the headers have a valid proxy key.
@@ -40,7 +58,7 @@ impl BasicAuthCredentials {
     /// The `haproxy.cfg` template derives the key from the agent password. Proxies must not have the password itself,
     /// because it allows stopping members.
     pub fn matches_proxy_key(&self, keys: &str) -> bool {
-        let mut known = self.0.iter().map(|known| format!("{:x}", Sha256::digest(format!("proxy:{known}"))));
+        let mut known = self.full.iter().map(|known| format!("{:x}", Sha256::digest(format!("proxy:{known}"))));
         known.any(|known| keys.split(',').any(|key| key.as_bytes().ct_eq(known.as_bytes()).into()))
     }
 }

@@ -1,7 +1,6 @@
 //! The HTTP(S) server that the agent and the arbitrator share. The routes and the client are in [`host::agent_api`].
 //!
 //! - [`connections`]: the accept loop and its limits, with [`tls`] and `write_timeout`.
-//! - [`auth`], [`credentials`], `status_page_only`: authentication.
 //! - [`responses`]: JSON and error responses.
 
 pub mod auth;
@@ -10,7 +9,6 @@ mod connection_reuse_tests;
 pub mod connections;
 pub mod credentials;
 pub mod responses;
-mod status_page_only;
 pub mod tls;
 #[cfg(test)]
 mod tls_migration_tests;

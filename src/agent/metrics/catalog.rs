@@ -155,6 +155,8 @@ metrics! {
          in the window is verified.";
     BACKUP_WINDOW_BROKEN = gauge "mariadb_galera_backup_recovery_window_broken" []
         "1 if recent commits cannot be restored because archived binlogs are missing or unusable, otherwise 0.";
+    BACKUP_KEEP_FOR_SECONDS = gauge "mariadb_galera_backup_keep_for_seconds" []
+        "Length of the recovery window that the keep_for property asks for, in seconds.";
     BACKUP_AGE_SECONDS = gauge "mariadb_galera_backup_age_seconds" []
         "Age of the newest backup that this member can list, in seconds.";
     BACKUP_VERIFIED = gauge "mariadb_galera_backup_verified" []

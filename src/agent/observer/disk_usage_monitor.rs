@@ -12,7 +12,7 @@ use host::mariadbd::datadir::DataDir;
 use nix::sys::statvfs::statvfs;
 use protocol::types::disk_usage::DiskUsage;
 
-/// The `backup` job's default directory, relative to the persistent disk.
+/// The directory that `backup-local.yml` sets, relative to the persistent disk.
 const BACKUP_DIR: &str = "backups";
 const SCAN_INTERVAL: Duration = Duration::from_secs(10);
 

@@ -1,6 +1,6 @@
 //! `GET /page`: the web dashboard, rendered from the latest cluster poll with `templates/dashboard.html`.
 //!
-//! The page needs the agent's password but no client certificate. It is therefore read-only, and shows no secrets and
+//! The page needs a password but no client certificate. It is therefore read-only, and shows no secrets and
 //! no log lines. It is self-contained, and its Content-Security-Policy allows only its own style sheet and script.
 
 use std::sync::Arc;

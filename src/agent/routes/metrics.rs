@@ -200,6 +200,10 @@ fn write_backup_metrics(writer: &mut MetricsWriter, status: &ClusterBackupStatus
         writer.write_if_known(catalog::BACKUP_WINDOW_VERIFIED, window.verified_to.map(unix_secs));
         writer.write(catalog::BACKUP_WINDOW_BROKEN, !window.breaks.is_empty());
     }
+    writer.write_if_known(
+        catalog::BACKUP_KEEP_FOR_SECONDS,
+        status.members.first().map(|(_, member)| member.keep_for_secs),
+    );
     let newest_age_secs = status.newest_matching(|_| true).map(|(_, backup)| backup.age_secs);
     writer.write_if_known(catalog::BACKUP_AGE_SECONDS, newest_age_secs);
     writer.write(catalog::BACKUP_VERIFIED, status.has_recent_verified_backup());

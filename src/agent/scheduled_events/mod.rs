@@ -62,9 +62,7 @@ struct EventReconciler {
 impl EventReconciler {
     fn connect(&self) -> mysql::Result<Conn> {
         let mut connection = sql::connect(&self.config.mariadb.socket, &self.config.mariadb.admin_user)?;
-        connection.query_drop(
-            "SET NAMES utf8mb4, sql_mode = '', time_zone = '+00:00', autocommit = 1, lock_wait_timeout = 1",
-        )?;
+        connection.query_drop("SET time_zone = '+00:00', lock_wait_timeout = 1")?;
         Ok(connection)
     }
 
@@ -74,11 +72,14 @@ impl EventReconciler {
         connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
         // Records first: the event of every record that was read is then visible too, unless it was dropped.
         let mut records = read_records(&mut connection).context("could not read the event records")?;
+        // A client chooses the names, so the failure of one event must not keep the others from running.
+        let mut first_failure = Ok(());
         for (key, event) in read_events(&mut connection).context("could not read mysql.event")? {
             let record = records.remove(&key);
             if let Some(action) = decide_event_action(event, record.as_ref(), &self.config.instance, writer.is_open()) {
-                self.execute(&mut connection, action, &key, event)
-                    .with_context(|| format!("could not update event {}.{}", key.0, key.1))?;
+                let result = self.execute(&mut connection, action, &key, event);
+                first_failure =
+                    first_failure.and(result.with_context(|| format!("could not update event {}.{}", key.0, key.1)));
             }
         }
         for key in records.keys().filter(|_| writer.is_open()) {
@@ -88,7 +89,7 @@ impl EventReconciler {
                 key.2
             ))?;
         }
-        Ok(())
+        first_failure
     }
 
     fn execute(&mut self, connection: &mut Conn, action: EventAction, key: &EventKey, event: LocalEvent) -> Result<()> {

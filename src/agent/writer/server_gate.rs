@@ -86,8 +86,7 @@ impl ServerGate {
             record_read_at: None,
             is_broken: false,
         };
-        gate.execute("SET SESSION autocommit = 1, sql_mode = '', lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;
-        gate.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")?;
+        gate.execute("SET SESSION lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;
         Ok(Some(gate))
     }
 

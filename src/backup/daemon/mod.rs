@@ -230,6 +230,7 @@ impl BackupDaemon<'_> {
             },
             archive_age_secs: state.archived_until.map(|when| when.elapsed().as_secs()),
             uptime_secs: self.started_at.elapsed().as_secs(),
+            keep_for_secs: config.keep_for.as_secs(),
             verified_within_secs: config.verified_within.as_secs(),
             archived_within_secs: config.archived_within.as_secs(),
         }

@@ -44,7 +44,8 @@ pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -
     let listener = std::net::TcpListener::bind(address).with_context(|| format!("could not listen on {address}"))?;
     listener.set_nonblocking(true).context("could not prepare the listener")?;
     let agents = &config.agents;
-    let credentials = BasicAuthCredentials::new(&agents.username, &agents.password, agents.previous_password.as_ref());
+    let credentials = BasicAuthCredentials::new(&agents.username, &agents.password, agents.previous_password.as_ref())
+        .with_monitoring(config.monitoring_password.as_ref());
     let state = Arc::new(ArbitratorApiState { config: config.clone(), credentials, shared_status });
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

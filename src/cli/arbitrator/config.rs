@@ -20,6 +20,9 @@ pub struct ArbitratorConfig {
     pub cluster: ClusterTopology,
     /// Settings for calling the members' agents. The arbitrator's own API accepts the same credentials.
     pub agents: AgentClientConfig,
+    /// Password of the read-only user `monitoring`.
+    #[serde(default)]
+    pub monitoring_password: Option<host::config::Secret>,
     /// Listen address of the arbitrator's status API.
     pub listen: ListenAddress,
     /// TLS settings for the arbitrator's status API; `None` means plain HTTP.

@@ -17,6 +17,7 @@ use protocol::exit_codes::ProgramExit;
 use supervisor::bosh_hooks::leave_gate::LeaveGate;
 use supervisor::bosh_hooks::{leave_refusal, post_deploy, post_start, post_stop, unconfigured};
 use supervisor::deploy_checks::cluster_name_check::check_cluster_name;
+use supervisor::deploy_checks::group_name_check::ensure_group_not_renamed;
 use supervisor::deploy_checks::option_check::{self, ensure_my_cnf_valid_for_11_8};
 use supervisor::view_change;
 
@@ -78,6 +79,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             upgrade::ensure_no_downgrade(&config)?;
             ensure_my_cnf_valid_for_11_8(&config)?;
             option_check::ensure_options_accepted(&config)?;
+            ensure_group_not_renamed(&config)?;
             if let Err(refusal) = check_cluster_name(&config.cluster.name, &AgentClient::poll_peers(&config, false)) {
                 bail!("{refusal}");
             }

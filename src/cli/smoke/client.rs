@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use host::agent_api::tls::install_crypto_provider;
-use host::sql::{quote_identifier, to_readable_error};
+use host::sql::{quote_identifier, quote_literal, to_readable_error};
 use mysql::prelude::Queryable;
 use mysql::{Conn, OptsBuilder, SslOpts};
 
@@ -31,6 +31,7 @@ impl SmokeSession {
             .user(Some(&config.user))
             .pass(Some(config.password.reveal()))
             .prefer_socket(false)
+            .init(vec!["SET SESSION sql_mode = 0, autocommit = 1"])
             .tcp_connect_timeout(Some(config.step_timeout))
             .read_timeout(Some(config.step_timeout))
             .write_timeout(Some(config.step_timeout))
@@ -67,7 +68,10 @@ impl SmokeSession {
     pub fn create_table(&mut self) -> Result<()> {
         let existing: Option<u8> = self
             .connection
-            .exec_first("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", (&self.database,))
+            .query_first(format!(
+                "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = {}",
+                quote_literal(&self.database)
+            ))
             .map_err(to_readable_error)
             .context("could not look up the test database")?;
         // DDL briefly blocks the whole cluster, so avoid it if the database exists.
@@ -80,8 +84,8 @@ impl SmokeSession {
     }
 
     pub fn insert_token(&mut self) -> Result<()> {
-        let (statement, token) = (format!("INSERT INTO {} VALUES (?)", self.table), self.token.clone());
-        self.retry_on_deadlock(|c| c.exec_drop(&statement, (&token,))).context("could not insert the test row")
+        let statement = format!("INSERT INTO {} VALUES ({})", self.table, quote_literal(&self.token));
+        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("could not insert the test row")
     }
 
     pub fn read_token(&mut self) -> Result<Option<String>> {

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use host::config::MariaDbConfig;
-use host::sql::{self, LossyUtf8Column, to_readable_error};
+use host::sql::view_guard::lock_base_table;
+use host::sql::{self, LossyUtf8Column, quote_literal, to_readable_error};
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
@@ -13,7 +14,6 @@ use super::api::{Checksum, ChunkQuery, ListedTable, Read, ReadResponse};
 use super::hash_sql::{ChunkIndex, TableColumn, TableLayout};
 use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, keyless_scan};
 use crate::store::ConsistencyStore;
-use crate::view_guard::lock_base_table;
 
 /// Timeout of the SQL connection for an ordinary read. It is longer than the `max_statement_time` of a chunk.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
@@ -21,11 +21,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(8);
 const LIST_TIMEOUT: Duration = Duration::from_secs(100);
 /// Length of the receive queue, in write sets, above which a member counts as lagging.
 const MAX_RECEIVE_QUEUE: u64 = 100;
-/// The `SET` statement that prepares a session for data check reads. It overrides every server setting that could
-/// change a hash, cut a result short or make a read take row locks.
-const SESSION_SETTINGS: &str = "SET NAMES utf8mb4, SESSION wsrep_sync_wait = 1, max_statement_time = 6, \
-    lock_wait_timeout = 5, time_zone = '+00:00', sql_mode = '', tx_isolation = 'REPEATABLE-READ', \
-    sql_select_limit = 18446744073709551615, sql_big_selects = 1, system_versioning_asof = DEFAULT";
+/// The `SET` statement that prepares a session for data check reads.
+const SESSION_SETTINGS: &str = "SET SESSION wsrep_sync_wait = 1, max_statement_time = 6, lock_wait_timeout = 5, \
+    time_zone = '+00:00', system_versioning_asof = DEFAULT";
 
 /// Runs one read of a data check on the local server. Blocks for at most a few seconds, except when it lists the
 /// tables.
@@ -121,12 +119,13 @@ fn list_tables(connection: &mut Conn) -> mysql::Result<Vec<ListedTable>> {
 fn query_layout(connection: &mut Conn, name: &TableName) -> Result<Option<TableLayout>> {
     // The mysql database contains password hashes.
     ensure!(!SYSTEM_DATABASES.contains(&name.database.to_lowercase().as_str()), "system databases are not compared");
-    let (filter, names) = ("TABLE_SCHEMA = ? AND TABLE_NAME = ?", (&name.database, &name.table));
+    let filter =
+        format!("TABLE_SCHEMA = {} AND TABLE_NAME = {}", quote_literal(&name.database), quote_literal(&name.table));
     let statement = format!(
         "SELECT IFNULL(ENGINE, 'its engine is unknown') FROM information_schema.TABLES \
          WHERE {filter} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
     );
-    let Some(LossyUtf8Column(engine)) = connection.exec_first(statement, names)? else { return Ok(None) };
+    let Some(LossyUtf8Column(engine)) = connection.query_first(statement)? else { return Ok(None) };
     ensure!(COMPARED_ENGINES.contains(&engine.as_str()), "the table cannot be read: {engine}");
     lock_base_table(connection, &name.database, &name.table)?;
 
@@ -136,17 +135,10 @@ fn query_layout(connection: &mut Conn, name: &TableName) -> Result<Option<TableL
          FROM information_schema.COLUMNS WHERE {filter} AND EXTRA NOT LIKE '%VIRTUAL%' \
          AND IFNULL(GENERATION_EXPRESSION, '') NOT IN ('ROW START', 'ROW END') ORDER BY ORDINAL_POSITION"
     );
-    let columns = connection.exec_map(
-        statement,
-        names,
-        |(LossyUtf8Column(name), data_type, charset, collation, is_nullable)| TableColumn {
-            name,
-            data_type,
-            charset,
-            collation,
-            is_nullable,
-        },
-    )?;
+    let columns =
+        connection.query_map(statement, |(LossyUtf8Column(name), data_type, charset, collation, is_nullable)| {
+            TableColumn { name, data_type, charset, collation, is_nullable }
+        })?;
     ensure!(!columns.is_empty(), "the table was altered or dropped during the check");
 
     let statement = format!(
@@ -155,7 +147,7 @@ fn query_layout(connection: &mut Conn, name: &TableName) -> Result<Option<TableL
          FROM information_schema.STATISTICS WHERE {filter} AND NON_UNIQUE = 0 \
          ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX"
     );
-    let parts: Vec<(LossyUtf8Column, LossyUtf8Column, bool)> = connection.exec(statement, names)?;
+    let parts: Vec<(LossyUtf8Column, LossyUtf8Column, bool)> = connection.query(statement)?;
     let index = parts.chunk_by(|a, b| a.0.0 == b.0.0).find_map(|parts| {
         let key_columns = parts.iter().map(|(_, name, is_ordered)| {
             let column = columns.iter().find(|column| *is_ordered && column.name == name.0)?;

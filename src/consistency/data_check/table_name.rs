@@ -16,11 +16,11 @@ pub struct TableName {
 
 impl TableName {
     /// Formats the name as `table DB.TABLE`, the form used in the `object` field of a difference.
-    pub(super) fn to_object(&self) -> String {
+    pub(crate) fn to_object(&self) -> String {
         format!("table {self}")
     }
 
-    pub(super) fn from_object(object: &str) -> Option<TableName> {
+    pub(crate) fn from_object(object: &str) -> Option<TableName> {
         object.strip_prefix("table ")?.parse().ok()
     }
 

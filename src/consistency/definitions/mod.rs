@@ -19,6 +19,8 @@ use serde::{Deserialize, Serialize};
 
 use self::rules::{Objects, ObjectsByMember};
 use self::scan::Scanner;
+use crate::altered_tables::TableDigests;
+use crate::data_check::TableName;
 use crate::store::ConsistencyStore;
 
 /// Agent route that returns digests of the member's definitions.
@@ -103,6 +105,17 @@ impl DefinitionMonitor {
                 Ok(scan)
             }
         }
+    }
+
+    /// Returns the digest of each table in the last scan; `None` unless that scan succeeded.
+    pub(crate) fn table_digests(&self) -> Option<TableDigests> {
+        let scan = self.last_scan.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let objects = scan.objects.iter().flatten();
+        Some(
+            objects
+                .filter_map(|(name, version)| Some((TableName::from_object(name)?, version.digest.clone())))
+                .collect(),
+        )
     }
 
     fn connect(&self) -> Result<Conn> {

@@ -3,19 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result};
 use host::config::MariaDbConfig;
+use host::sql::view_guard::lock_base_table;
 use host::sql::{LossyUtf8Column, quote_identifier, quote_literal};
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 use sha2::{Digest, Sha256};
 
 use super::rules::{ObjectVersion, Objects};
-use crate::view_guard::lock_base_table;
+use crate::data_check::TableName;
 
 const SYSTEM_DATABASES: [&str; 3] = ["mysql", "sys", "performance_schema"];
 /// Number of files that a scan reads at full speed. After that it pauses as long as each read took.
@@ -28,15 +30,17 @@ const TRANSIENT_ERRORS: [u16; 5] = [1047, 1205, 1213, 1317, 1969];
 /// Lines of view and trigger files that differ after normal replication, or depend on the member's upgrade history.
 const IGNORED_KEYS: [&str; 6] = ["timestamp=", "created=", "mariadb-version=", "create-version=", "source=", "md5="];
 
-/// Queries whose first column is the object, and whose other columns are part of its definition.
+/// Queries whose first column is the object, and whose other columns are part of its definition. The server
+/// digests the columns whose size a client controls.
 ///
 /// Grantors and timestamps are left out, because appliers record their own. So are the grants that the creator of a
 /// routine or role can receive on one member only, and events that drop themselves on the member that runs them.
 const ROW_QUERIES: [&str; 8] = [
-    "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, param_list, \
-     returns, body, definer, sql_mode, comment, aggregate FROM mysql.proc WHERE db NOT IN ('mysql', 'sys')",
-    "SELECT CONCAT('event ', db, '.', name), body, definer, interval_value, interval_field, on_completion, comment \
-     FROM mysql.event WHERE on_completion = 'PRESERVE' OR (execute_at IS NULL AND ends IS NULL)",
+    "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, \
+     SHA2(param_list, 256), SHA2(returns, 256), SHA2(body, 256), definer, sql_mode, SHA2(comment, 256), aggregate \
+     FROM mysql.proc WHERE db NOT IN ('mysql', 'sys')",
+    "SELECT CONCAT('event ', db, '.', name), SHA2(body, 256), definer, interval_value, interval_field, on_completion, \
+     comment FROM mysql.event WHERE on_completion = 'PRESERVE' OR (execute_at IS NULL AND ends IS NULL)",
     "SELECT {grantee}, d.* FROM mysql.db d",
     "SELECT {grantee}, Db, Table_name, Table_priv FROM mysql.tables_priv WHERE Table_priv <> ''",
     "SELECT {grantee}, Db, Table_name, Column_name, Column_priv FROM mysql.columns_priv",
@@ -65,10 +69,7 @@ impl Scanner {
         server: &MariaDbConfig,
         uncached: &BTreeSet<&str>,
     ) -> Result<Objects> {
-        sql.query_drop(
-            "SET NAMES utf8mb4, sql_mode = '', time_zone = '+00:00', sql_quote_show_create = 1, lock_wait_timeout = 0, \
-             wsrep_sync_wait = 0, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1",
-        )?;
+        sql.query_drop("SET time_zone = '+00:00', lock_wait_timeout = 0, wsrep_sync_wait = 0")?;
         let files = list_definition_files(&server.data_dir)?;
         self.files.retain(|path, (object, version)| {
             files.get(path) == Some(&version.stamp) && version.digest.is_some() && !uncached.contains(object.as_str())
@@ -158,20 +159,32 @@ fn read_definition(sql: &mut Conn, path: &Path) -> Result<Option<(String, Option
         return Ok(Some((format!("database {database}"), read_database_digest(sql, &database)?)));
     }
     let name = decode_file_name(sql, path.file_stem())?;
-    let Some(content) = if_exists(fs::read(path))? else { return Ok(None) };
-    let text_digest = || Some(digest(&normalize_text_file(&content)));
+    let Some(mut file) = if_exists(fs::File::open(path))?.map(BufReader::new) else { return Ok(None) };
+    let is_view = file.fill_buf()?.starts_with(b"TYPE=VIEW");
+    let name = TableName { database, table: name };
     Ok(Some(match path.extension().and_then(|extension| extension.to_str()) {
-        Some("TRG") => (format!("triggers on {database}.{name}"), text_digest()),
-        _ if content.starts_with(b"TYPE=VIEW") => (format!("view {database}.{name}"), text_digest()),
-        _ => (format!("table {database}.{name}"), read_table_digest(sql, &database, &name)?),
+        Some("TRG") => (format!("triggers on {name}"), Some(digest_text_file(file)?)),
+        _ if is_view => (format!("view {name}"), Some(digest_text_file(file)?)),
+        _ => (name.to_object(), read_table_digest(sql, &name.database, &name.table)?),
     }))
 }
 
-fn normalize_text_file(content: &[u8]) -> Vec<u8> {
-    let lines = content.split(|byte| *byte == b'\n');
-    let compared = lines.filter(|line| !IGNORED_KEYS.iter().any(|key| line.starts_with(key.as_bytes())));
-    // The default SQL SECURITY (2) is replicated as an explicit DEFINER (1).
-    compared.map(|line| if line == b"suid=2" { b"suid=1" } else { line }).collect::<Vec<_>>().join(&b'\n')
+/// Digests a view or trigger file in pieces, because a client controls the length of its lines.
+fn digest_text_file(mut file: impl BufRead) -> std::io::Result<String> {
+    const PIECE_BYTES: u64 = 64 << 10;
+    let (mut hasher, mut piece, mut starts_line, mut is_ignored) = (Sha256::new(), Vec::new(), true, false);
+    while file.by_ref().take(PIECE_BYTES).read_until(b'\n', &mut piece)? > 0 {
+        if starts_line {
+            is_ignored = IGNORED_KEYS.iter().any(|key| piece.starts_with(key.as_bytes()));
+        }
+        if !is_ignored {
+            // The default SQL SECURITY (2) is replicated as an explicit DEFINER (1).
+            hasher.update(if piece == b"suid=2\n" { b"suid=1\n" } else { piece.as_slice() });
+        }
+        starts_line = piece.ends_with(b"\n");
+        piece.clear();
+    }
+    Ok(digest(&hasher.finalize()))
 }
 
 /// Digests the options that are in effect for a database. Returns `None` if the database is gone.

@@ -329,6 +329,8 @@ pub enum OperatorStep {
     RunBootstrapErrand(String),
     FreeDiskSpace(DiskSpaceRemedy),
     EndDeadlock(DeadlockStep),
+    /// Only objects without rows differ.
+    RecreateObjects,
     Repair(RepairDirection),
     /// Resolve the cause given in [`OperatorAdvice::blocked_by`].
     RemoveBlocker,
@@ -387,6 +389,7 @@ impl OperatorStep {
             }
             OperatorStep::EndDeadlock(step) => vec![step.shell_command()],
             OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
+            OperatorStep::RecreateObjects => anywhere(SQL_CLIENT_COMMAND),
             OperatorStep::Repair(direction) => direction.shell_commands(),
             OperatorStep::DefaultForCode(ClusterCode::MembersDiffer) => anywhere("galera-ctl check-data"),
             OperatorStep::StopStaleMembers(names) => chain_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
@@ -475,6 +478,9 @@ impl fmt::Display for OperatorStep {
             }
             OperatorStep::EndDeadlock(step) => step.fmt(f),
             OperatorStep::FreeDiskSpace(remedy) => remedy.fmt(f),
+            OperatorStep::RecreateObjects => f.write_str(
+                "no table differs, so no SST is needed: drop each object with DROP ... IF EXISTS, and create it again",
+            ),
             OperatorStep::Repair(direction) => direction.fmt(f),
             OperatorStep::RunBootstrapErrand(member) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")

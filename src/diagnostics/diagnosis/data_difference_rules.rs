@@ -42,13 +42,24 @@ pub(super) fn check_members_differ(snapshot: &ClusterSnapshot) -> Option<Cluster
     let writer = current_writer(snapshot.peers).map(|member| member.name.clone());
     let defaults = advice::default_advice(ClusterCode::MembersDiffer);
     let (steps, prohibition) = if differences.without_admin_account.is_empty() {
-        ([defaults.steps.clone(), repair_steps(snapshot, writer.as_ref())].concat(), defaults.prohibition)
+        (
+            [defaults.steps.clone(), Vec::from_iter(recreate_step(snapshot)), repair_steps(snapshot, writer.as_ref())]
+                .concat(),
+            defaults.prohibition,
+        )
     } else {
         (advice::steps_for_members(snapshot, snapshot.unhealthy_members()), ProhibitedAction::ReplaceAccountSource)
     };
     let advice =
         OperatorAdvice { automatic_action: AutomaticAction::KeepWriter(writer), steps, prohibition, ..defaults };
     Some(ClusterRuleMatch::new(ClusterFinding::MembersDiffer(differences), Vec::new()).with_advice(advice))
+}
+
+fn recreate_step(snapshot: &ClusterSnapshot) -> Option<OperatorStep> {
+    let reported = ReportedDifferences::from_peers(snapshot.peers);
+    let holds_rows = |object: &str| object.starts_with("table ") || object.starts_with("database ");
+    let is_complete = reported.count == reported.listed.len();
+    (is_complete && !reported.listed.iter().any(|it| holds_rows(&it.object))).then_some(OperatorStep::RecreateObjects)
 }
 
 /// Builds one repair step for each side (group of members with equal data) that the operator could keep. The source is

@@ -405,6 +405,9 @@ pub struct SeedUser {
     /// Databases that a user with role `schema` can access.
     #[serde(default)]
     pub databases: Vec<String>,
+    /// What a user with role `schema` can create besides tables and events.
+    #[serde(default)]
+    pub may_create: Vec<StoredObjectKind>,
     /// `MAX_USER_CONNECTIONS` on each member; 0 means no per-user limit.
     #[serde(default)]
     pub max_connections: u32,
@@ -416,14 +419,21 @@ pub struct SeedUser {
 pub enum SeedUserRole {
     /// All privileges on all databases, with `GRANT OPTION`.
     Admin,
-    /// All privileges on the databases listed for the user.
+    /// Reads and changes the databases listed for the user.
     Schema,
     /// Read access to all databases and to the server's status.
     Reader,
-    /// The privileges needed to take a backup.
-    Backup,
     /// No privileges other than logging in.
     Minimal,
+}
+
+/// Because of defects in MariaDB, an account that can create triggers, or both views and routines, can gain privileges.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StoredObjectKind {
+    Views,
+    Routines,
+    Triggers,
 }
 
 impl Config for SeedConfig {
@@ -462,7 +472,7 @@ pub struct DataCheckConfig {
 pub struct ListenTls {
     pub certificate: PathBuf,
     pub private_key: PathBuf,
-    /// CA that must have signed the clients' certificates. If set, only the status page needs no client certificate.
+    /// CA that must have signed the clients' certificates. If set, only the status page and the metrics need none.
     #[serde(default)]
     pub client_ca: Option<PathBuf>,
     /// Whether to also accept HTTP, and HTTPS without a client certificate, while a deployment migrates to HTTPS.

@@ -17,7 +17,7 @@ use protocol::state::{DatadirFingerprint, DatadirIdentity};
 use protocol::types::datadir::{ABANDONED_PREFIX, DatadirState, FileState, QUARANTINE_PREFIX};
 
 use crate::files::disk_usage::{GCACHE_PAGE_PREFIX, readable_entries};
-use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
+use crate::files::{read_if_exists, remove_durably, rename_durably, sync_filesystem, write_atomically};
 
 /// Suffix of the sibling of the data directory into which a backup is restored.
 pub const RESTORE_DIR_SUFFIX: &str = "restoring";
@@ -459,6 +459,33 @@ impl DataDir {
     pub fn quarantine(&self, suffix: &str) -> Result<PathBuf> {
         let target = self.sibling_path(suffix);
         rename_durably(&self.path, &target)?;
+        Ok(target)
+    }
+
+    /// Makes `<data directory>.<suffix>` a copy of hard links, which keeps the files that an SST unlinks.
+    pub fn link_into_sibling(&self, suffix: &str) -> Result<PathBuf> {
+        fn link_tree(from: &Path, to: &Path) -> std::io::Result<()> {
+            fs::create_dir(to)?;
+            for entry in fs::read_dir(from)? {
+                let entry = entry?;
+                let (source, target) = (entry.path(), to.join(entry.file_name()));
+                match source.extension().and_then(|extension| extension.to_str()) {
+                    _ if entry.file_type()?.is_dir() => link_tree(&source, &target)?,
+                    // The SST script keeps these files, and Galera and the server write to them again.
+                    Some("cache" | "dat" | "tmp" | "pid") => {}
+                    Some("log") => drop(fs::copy(source, target)?),
+                    _ => fs::hard_link(source, target)?,
+                }
+            }
+            Ok(())
+        }
+        let (partial, target) = (self.sibling_path("linking"), self.sibling_path(suffix));
+        let cleared = if partial.exists() { fs::remove_dir_all(&partial) } else { Ok(()) };
+        cleared
+            .and_then(|()| link_tree(&self.path, &partial))
+            .with_context(|| format!("could not link the data into {}", partial.display()))?;
+        sync_filesystem(&partial)?;
+        rename_durably(&partial, &target)?;
         Ok(target)
     }
 

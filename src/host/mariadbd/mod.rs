@@ -5,6 +5,7 @@ pub mod datadir;
 pub mod eviction;
 pub mod offline_position;
 pub mod sst_stream;
+pub mod start_marks;
 pub mod upgrade;
 
 use std::fs::{self, File, OpenOptions};
@@ -35,6 +36,10 @@ use crate::net::dns;
 use crate::processes::child_command::mariadb_command;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
 use crate::sql::admin_port;
+
+/// Overrides an operator's session defaults for `mariadbd --bootstrap`, which runs a script of ours or of MariaDB's.
+pub(crate) const SCRIPT_SESSION_OPTIONS: [&str; 5] =
+    ["--sql-mode=", "--autocommit=1", "--completion-type=0", "--sql-safe-updates=0", "--max-statement-time=0"];
 
 /// Starts the `mariadbd` server in its own process group, so that it can be killed together with its SST scripts and
 /// does not receive terminal signals.
@@ -68,6 +73,10 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     }
     if *mode == StartMode::Bootstrap {
         command.arg("--wsrep-new-cluster");
+    }
+    // A full log disk must not prevent a start. A missing line proves nothing.
+    if let Err(e) = start_marks::mark_supervised_start(config) {
+        log::warn("error_log.mark_failed", &[("reason", &format!("{e:#}"))]);
     }
     command.spawn().with_context(|| format!("could not start {}", config.mariadb.program.display()))
 }
@@ -110,6 +119,7 @@ fn server_command(config: &MemberConfig) -> Result<Command> {
     let mut command = mariadb_command(&config.mariadb.program);
     command
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
+        .arg(start_marks::SUPERVISED_ARGUMENT)
         // Tags every descendant, so that it can be found even after it changes its process group or parent.
         .env(DATADIR_TAG_ENV_VAR, &config.mariadb.data_dir)
         .current_dir(&config.mariadb.data_dir)
@@ -286,6 +296,7 @@ pub fn rewind_wsrep_cluster_view_seqno(
     let description = "mariadbd --bootstrap";
     let mut child = server_command(config)?
         .args(["--bootstrap", "--wsrep-on=OFF", "--wsrep-provider=none"])
+        .args(SCRIPT_SESSION_OPTIONS)
         // In the main error log, this would look like an unsupervised server run.
         .arg(format!("--log-error={}", log_path.display()))
         .stdin(statement)
@@ -422,6 +433,12 @@ fn read_masked_error_log(config: &MemberConfig, offset: u64) -> std::io::Result<
     file.seek(SeekFrom::Start(from - lookbehind))?;
     let mut bytes = Vec::new();
     file.take(MAX_BYTES + lookbehind).read_to_end(&mut bytes)?;
+    let token = start_marks::read_token(config).map(|token| token.to_string());
+    untrusted_log_text::mask_forged_startup_evidence(
+        &mut bytes,
+        token.as_deref(),
+        start_marks::has_manual_start(config),
+    );
     untrusted_log_text::mask_client_text(&mut bytes);
     bytes.drain(..usize::try_from(lookbehind).unwrap_or(usize::MAX).min(bytes.len()));
     Ok((from, bytes))
@@ -497,6 +514,7 @@ mod tests {
         let config = test_config(dir.path(), "");
         let log_of_run = |log: &[u8], pid| {
             fs::write(&config.mariadb.error_log, log).unwrap();
+            fs::write(config.paths.log_dir.join(".manual-start"), "").unwrap();
             read_error_log_from(&config, error_log_offset_of_run(&config, pid))
         };
         let first: &[u8] = b"\xff x\nStarting MariaDB 1 as process 7\nmariabackup SST completed on joiner\n";

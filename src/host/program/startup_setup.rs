@@ -233,6 +233,7 @@ pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &Cancellable
         .arg(format!("--datadir={}", staging_dir.display()))
         .args(["--auth-root-authentication-method=socket", "--skip-test-db", "--skip-name-resolve"])
         .arg(format!("--auth-root-socket-user={}", config.mariadb.admin_user))
+        .args(crate::mariadbd::SCRIPT_SESSION_OPTIONS)
         .current_dir(&staging_dir)
         .stdin(Stdio::null())
         .stdout(captured()?)

@@ -20,7 +20,7 @@ use crate::agent_api::tls::install_crypto_provider;
 use crate::config::{AdminPortConfig, MariaDbConfig};
 use crate::files::write_atomically;
 use crate::random::random_uuid;
-use crate::sql::quote_literal;
+use crate::sql::{SESSION_SETTINGS, quote_literal};
 
 /// The loopback address, the only host from which the administrative port's account can log in.
 const LOOPBACK: &str = "127.0.0.1";
@@ -37,17 +37,19 @@ pub fn write_credentials(server: &MariaDbConfig, admin_port: AdminPortConfig) ->
     let password = random_uuid()?.to_string();
     let account = format!("{}@'{LOOPBACK}'", quote_literal(&server.admin_user));
     let user = quote_literal(&server.admin_user);
-    // The same definition as `mariadb-install-db` creates. An existing account is left unchanged.
+    // The same definition as `mariadb-install-db` creates.
     let restore_socket_account = quote_literal(&format!(
         "GRANT ALL PRIVILEGES ON *.* TO {user}@'localhost' \
          IDENTIFIED VIA mysql_native_password USING 'invalid' OR unix_socket WITH GRANT OPTION"
     ));
     let init_sql = format!(
-        "SET SESSION wsrep_on = OFF, SESSION sql_log_bin = OFF;\n\
+        "{SESSION_SETTINGS};\n\
+         SET SESSION wsrep_on = OFF, SESSION sql_log_bin = OFF;\n\
          CREATE OR REPLACE USER {account} IDENTIFIED VIA mysql_native_password USING '{}' PASSWORD EXPIRE NEVER;\n\
          GRANT ALL PRIVILEGES ON *.* TO {account} WITH GRANT OPTION;\n\
          SET @found = (SELECT COUNT(*) FROM mysql.global_priv WHERE User = {user} AND Host = 'localhost');\n\
-         EXECUTE IMMEDIATE IF(@found, 'DO 0', {restore_socket_account});\n",
+         EXECUTE IMMEDIATE IF(@found, 'DO 0', {restore_socket_account});\n\
+         ALTER USER {user}@'localhost' PASSWORD EXPIRE NEVER;\n",
         native_password_hash(&password)
     );
     // mariadb-backup needs the server's options from `my.cnf`.

@@ -8,7 +8,8 @@ pub(super) const HEARTBEAT_DATABASE: &str = "mariadb_galera";
 
 /// Writes a token to the heartbeat table, for the other members to read back as a replication check.
 pub fn write_heartbeat_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
-    connection.exec_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
+    let token = super::quote_literal(token);
+    connection.query_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (1, {token})"))
 }
 
 /// Commits a dummy transaction, so that InnoDB and the binlog of every member record a seqno. Uses `UUID()` because an

@@ -3,9 +3,11 @@
 
 pub mod admin_port;
 pub mod heartbeat;
+mod privileges;
 pub mod processlist;
 pub mod seed;
 pub mod unsupported_tables;
+pub mod view_guard;
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -32,6 +34,13 @@ pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// MariaDB's error "Too many connections".
 const ER_CON_COUNT_ERROR: u16 = 1040;
+
+/// Makes a session independent of the defaults that an operator has chosen for applications. A global
+/// `wsrep_sync_wait`, for example, would make every query wait for the appliers, even a query about a stall.
+const SESSION_SETTINGS: &str = "SET NAMES utf8mb4, SESSION sql_mode = 0, wsrep_sync_wait = 0, autocommit = 1, \
+    completion_type = 0, tx_isolation = 'REPEATABLE-READ', tx_read_only = 0, sql_safe_updates = 0, sql_big_selects = 1, \
+    sql_select_limit = 18446744073709551615, sql_quote_show_create = 1, max_statement_time = 0, wait_timeout = 86400, \
+    idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0, idle_write_transaction_timeout = 0";
 
 /// A text column with client-controlled content, decoded lossily. MariaDB's UTF-8 allows surrogates, and the `mysql`
 /// crate panics when it converts those to a `String`.
@@ -154,8 +163,7 @@ fn open_connection(options: OptsBuilder, read_timeout: Duration) -> mysql::Resul
         // Set explicitly, so that the client does not query the server for it.
         .max_allowed_packet(Some(16 * 1024 * 1024))
         .prefer_socket(false)
-        // A global `wsrep_sync_wait` would make every query wait for the appliers, even a query about a stall.
-        .init(vec!["SET SESSION wsrep_sync_wait = 0"]);
+        .init(vec![SESSION_SETTINGS]);
     Conn::new(options).inspect(|_| *last_login() = Some(Instant::now()))
 }
 
@@ -224,10 +232,12 @@ impl SqlProberWithFallbackConnection {
     /// Counts client connections, excluding those of the administrator `user` and the server's own threads. Connections
     /// that have not logged in are excluded too, because each of our own probes is briefly in that state.
     pub fn count_client_connections(&self, socket: &Path, user: &str) -> mysql::Result<u64> {
-        let statement = "SELECT COUNT(*) FROM information_schema.PROCESSLIST \
-            WHERE USER NOT IN (?, 'system user', 'event_scheduler', 'unauthenticated user')";
-        self.run_query(socket, user, |connection| connection.exec_first(statement, (user,)))
-            .map(Option::unwrap_or_default)
+        let statement = format!(
+            "SELECT COUNT(*) FROM information_schema.PROCESSLIST \
+             WHERE USER NOT IN ({}, 'system user', 'event_scheduler', 'unauthenticated user')",
+            quote_literal(user)
+        );
+        self.run_query(socket, user, |connection| connection.query_first(statement)).map(Option::unwrap_or_default)
     }
 
     /// Runs `query` on a new connection, or on the fallback connection if the server rejects new ones.
@@ -454,8 +464,7 @@ pub fn classify_error(error: &mysql::Error) -> SqlProbe {
     }
 }
 
-/// Quotes text as a SQL string literal, for statements that cannot take parameters. The session must not use
-/// `NO_BACKSLASH_ESCAPES`; [`self::seed`] ensures that.
+/// Quotes text as a SQL string literal. The sessions of this module do not use `NO_BACKSLASH_ESCAPES`.
 pub fn quote_literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }

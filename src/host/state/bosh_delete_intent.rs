@@ -18,6 +18,8 @@ const MAX_AGE: Duration = Duration::from_secs(3600);
 /// BOSH's plan for the instance and the deployment after the current stop. Each value is `keep` or `delete`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BoshDeleteIntent {
+    /// Whether BOSH will `keep` or `delete` the VM, from `BOSH_VM_NEXT_STATE`.
+    pub vm: String,
     /// Whether BOSH will `keep` or `delete` this instance, from `BOSH_INSTANCE_NEXT_STATE`.
     pub instance: String,
     /// Whether BOSH will `keep` or `delete` the deployment, from `BOSH_DEPLOYMENT_NEXT_STATE`.
@@ -29,6 +31,7 @@ impl BoshDeleteIntent {
     pub fn from_env() -> BoshDeleteIntent {
         let variable = |name: &str| std::env::var(name).unwrap_or_default();
         BoshDeleteIntent {
+            vm: variable("BOSH_VM_NEXT_STATE"),
             instance: variable("BOSH_INSTANCE_NEXT_STATE"),
             deployment: variable("BOSH_DEPLOYMENT_NEXT_STATE"),
         }
@@ -39,7 +42,7 @@ impl BoshDeleteIntent {
         BoshStopIntent {
             deployment_deleted: self.deployment == "delete",
             instance_deleted: self.instance == "delete",
-            restarts: false,
+            restarts: self.vm == "delete" && self.instance != "delete",
         }
     }
 
@@ -88,7 +91,7 @@ mod tests {
             private_files: Vec::new(),
             persistent_disk: None,
         };
-        let scale_in = BoshDeleteIntent { instance: "delete".into(), deployment: "keep".into() };
+        let scale_in = BoshDeleteIntent { vm: "delete".into(), instance: "delete".into(), deployment: "keep".into() };
         scale_in.save_for_drain(&paths).unwrap();
         assert_eq!(
             BoshDeleteIntent::load_saved(&paths).leave_intent(),

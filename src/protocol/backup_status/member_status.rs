@@ -29,6 +29,8 @@ pub struct MemberBackupStatus {
     pub archive_age_secs: Option<u64>,
     /// Seconds since the backup daemon started.
     pub uptime_secs: u64,
+    /// Configured length of the recovery window.
+    pub keep_for_secs: u64,
     /// Configured maximum age of the newest verified backup.
     pub verified_within_secs: u64,
     /// Configured maximum delay of binlog archiving.

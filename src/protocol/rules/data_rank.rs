@@ -1,5 +1,5 @@
-//! Ranks members by how far their data can be trusted. The choice of donor, backup source and writer, and the
-//! quarantine before an SST, all use this rank.
+//! Ranks members by how far their data can be trusted. The choice of donor, backup source and writer uses
+//! this rank.
 
 use serde::{Deserialize, Serialize};
 

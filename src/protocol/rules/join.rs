@@ -28,8 +28,8 @@
 //! restoring a backup (the one exception to condition 1). A member that Galera found inconsistent is refused even if it
 //! has an upper bound, and so is any other member with data but neither a position nor a bound.
 //!
-//! A member with all its commits in the cluster may still hold different rows or definitions. The start decision passes
-//! this rule's result through [`protect_differing_data`](super::repair::protect_differing_data) for that case.
+//! A member with all its commits in the cluster may still hold different rows or definitions. An SST then keeps a copy:
+//! see [`may_differ`](super::repair::may_differ).
 //!
 //! # Why it is safe
 //!
@@ -52,7 +52,7 @@ use galera::uuid::Uuid;
 use super::primary_component::{PrimaryComponent, PrimaryComponents};
 use crate::format::format_names;
 use crate::shell_commands::REJOIN_COMMAND;
-use crate::state::MemberState;
+use crate::state::{MemberState, StateIntegrity};
 use crate::types::epoch::ExtraCommits;
 use crate::types::observation::{HostStatus, Observation};
 use crate::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
@@ -86,13 +86,6 @@ pub enum JoinAllowed {
          quarantined and an SST follows"
     )]
     DiscardedByRestore { position: Position },
-    /// The member's data is known to differ from that of the others, and Galera might overwrite it with an SST. The
-    /// data is quarantined first.
-    #[displaydoc(
-        "this member's data differs from that of other members, and an IST from {position} is not certain; the \
-         data directory is quarantined and an SST follows"
-    )]
-    DiffersWithoutIst { position: Position },
     /// An earlier SST was interrupted. The join rule was checked before that SST, which has already overwritten the old
     /// data.
     #[displaydoc("the previous SST was interrupted and will be retried")]
@@ -107,7 +100,6 @@ impl JoinAllowed {
             JoinAllowed::NoData | JoinAllowed::Behind { .. } | JoinAllowed::RetrySst => true,
             JoinAllowed::UpperBoundInCluster { .. }
             | JoinAllowed::NoEpochHistory { .. }
-            | JoinAllowed::DiffersWithoutIst { .. }
             | JoinAllowed::DiscardedByRestore { .. } => false,
         }
     }
@@ -313,8 +305,12 @@ pub fn check_join(
         PositionStatus::Unknown { detail, .. } => {
             return Err(JoinRefused::UnknownPosition(detail.clone()));
         }
-        // After an unrecorded manual bootstrap the member's epoch is uncertain, so treat the position as a bound.
-        PositionStatus::Known { position, .. } => (*position, member_state.origin.unrecorded_bootstrap_view.is_none()),
+        // After an unrecorded manual bootstrap the member's epoch is uncertain, and a rebuilt state may lack the record
+        // of an inconsistency, so treat the position as a bound.
+        PositionStatus::Known { position, .. } => {
+            let is_state_complete = member_state.integrity == StateIntegrity::Intact;
+            (*position, is_state_complete && member_state.origin.unrecorded_bootstrap_view.is_none())
+        }
     };
     if position.state_uuid() != cluster_state_uuid {
         let discarded = primary.epochs.last_backup_restore().is_some_and(|epoch| {
@@ -474,7 +470,6 @@ mod tests {
             Ok(JoinAllowed::Behind { .. }) => "behind",
             Ok(JoinAllowed::UpperBoundInCluster { .. }) => "upper bound",
             Ok(JoinAllowed::NoEpochHistory { .. }) => "no epoch history",
-            Ok(JoinAllowed::DiffersWithoutIst { .. }) => "differs",
             Ok(JoinAllowed::RetrySst) => "retry SST",
             Err(JoinRefused::AheadOfCluster { .. }) => "ahead",
             Err(JoinRefused::StateUuidMismatch { .. }) => "state UUID mismatch",
@@ -485,6 +480,20 @@ mod tests {
             Err(JoinRefused::BootstrapUnrecorded(_)) => "unrecorded",
             Err(JoinRefused::UnknownPosition(_)) => "own position unknown",
         }
+    }
+
+    #[test]
+    fn rebuilt_state_keeps_its_flags_and_never_allows_an_ist() {
+        let previous = state_fields(1, &[(1, 0)]);
+        let join = |previous| {
+            label(check_join(&known_at(30), &MemberState::rebuild(Some(&previous)), &primary_component(100)))
+        };
+        assert_eq!(join(previous.clone()), "upper bound");
+        assert_eq!(
+            join(previous.clone().with(|s| s.data.divergence = Some(Divergence { at: Some(position_at(20)) }))),
+            "ahead"
+        );
+        assert!(MemberState::rebuild(Some(&previous.with(|s| s.data.inconsistent = true))).data.inconsistent);
     }
 
     // Covers: Q9, Q10, H13, A1, A2, A8, A11, T9

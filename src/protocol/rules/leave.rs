@@ -6,7 +6,7 @@
 //!    quorum.
 //! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
 //! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards. This
-//!    cannot cover `bosh recreate`, which looks the same to the hooks as `bosh stop --hard`.
+//!    includes `bosh stop --hard`, which looks the same to the hooks as `bosh recreate`.
 //!
 //! None applies if the whole deployment is being deleted, or if only one member is configured.
 //!
@@ -55,6 +55,7 @@ use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
 use crate::supervisor::stopping::joiner_leave::is_every_vote_needed;
 use crate::types::cluster_topology::Member;
+use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::{Observation, PeerStatus, PollResult, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 use crate::types::stall::{Removal, StallCause};
@@ -66,7 +67,7 @@ pub struct BoshStopIntent {
     pub deployment_deleted: bool,
     /// The instance and its disk are being deleted, so it no longer counts toward the cluster size.
     pub instance_deleted: bool,
-    /// BOSH will start the member again right away. Only drain learns this, and only if the VM and its disk are kept.
+    /// BOSH may start the member again right away: it updates the jobs, or replaces the VM or the disk.
     pub restarts: bool,
 }
 
@@ -238,7 +239,8 @@ impl fmt::Display for PeerUnhealthyReason {
 pub struct PeersByAvailability {
     /// Peers that are Synced or Donor in the primary component and accept queries.
     pub serving: Vec<String>,
-    /// Peers that left gracefully, are stopping, are about to be deleted, or never joined the cluster.
+    /// Peers that left gracefully, are stopping, are about to be deleted, never joined the cluster, or have failed and
+    /// were put in maintenance mode by name.
     pub left: Vec<String>,
     /// Peers that are receiving a state transfer or catching up after one.
     pub joining: Vec<String>,
@@ -256,12 +258,22 @@ impl PeersByAvailability {
         let member_lists =
             others.iter().filter_map(PeerStatus::observation).chain([own]).map(|o| &o.member_state.peers.known_members);
         let known: BTreeSet<&str> = member_lists.flatten().map(|member_id| &*member_id.instance_id).collect();
+        let maintenance =
+            ClusterMaintenance::from_observations(others.iter().filter_map(PeerStatus::observation).chain([own]));
+        // A failed peer keeps its vote until Galera has removed it from the view.
+        let primary_peers = others.iter().filter(|peer| is_primary_with_complete_data(peer)).count();
+        let is_view_settled =
+            own.wsrep.as_ref().is_some_and(|wsrep| wsrep.data_member_count() as usize <= primary_peers + 1);
         for peer in others {
             let name = peer.member.name.clone();
+            let is_excused = is_view_settled
+                && !is_primary_with_complete_data(peer)
+                && maintenance.active_scopes().contains(&MaintenanceScope::Member(name.clone()));
             match classify_peer(peer, &own.member_state) {
                 _ if !known.is_empty() && !known.contains(&*peer.member.id) && !has_sign_of_server(peer) => {
                     summary.left.push(name)
                 }
+                PeerClass::Unhealthy(_) | PeerClass::Unreachable(_) if is_excused => summary.left.push(name),
                 PeerClass::Serving => summary.serving.push(name),
                 PeerClass::Left => summary.left.push(name),
                 PeerClass::Joining => summary.joining.push(name),
@@ -831,7 +843,7 @@ mod tests {
                 vec![unreachable_peer(1), unreachable_peer(2)],
                 UPDATE,
                 "yes: all others have left gracefully",
-                "bosh stop --hard, last member",
+                "bosh stop, last member",
             ),
             (
                 with_departed(&["mysql/1"]),

@@ -235,9 +235,13 @@ pub fn position_from_files(
         FileState::Absent | FileState::Corrupt(_) => None,
     };
     let zeroed = grastate.is_none_or(|s| s.uuid.is_nil());
-    // An inconsistency vote also zeroes grastate.dat, so rule that out before blaming an interrupted join.
-    if (last_run.inconsistent && zeroed || member_state.data.inconsistent) && disk.has_data() {
+    if member_state.data.inconsistent && disk.has_data() {
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::Inconsistent);
+    }
+    // An inconsistency vote also zeroes grastate.dat, so rule that out before blaming an interrupted join. A client can
+    // forge the log line, so it is not persisted: the zeroed file gives an upper bound, and the data is quarantined.
+    if last_run.inconsistent && zeroed && disk.has_data() {
+        return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::None);
     }
     let is_other_boot = |boot_id: Uuid| last_run.boot_id != Some(boot_id);
     let torn = disk.has_data() && member_state.sst_data_may_be_torn(last_run.boot_id);
@@ -755,8 +759,8 @@ mod tests {
             (
                 state_from(with_pending_join(Some(9))),
                 LastRunEvidence { inconsistent: true, ..touched },
-                "recover, Inconsistent",
-                "the log shows an inconsistency vote",
+                "recover",
+                "a logged vote rules out an SST, but may be forged",
             ),
             (
                 state_from(with_pending_join(Some(9))),
@@ -767,8 +771,8 @@ mod tests {
             (
                 state_from(MemberStateFields::default()),
                 LastRunEvidence { inconsistent: true, ..touched },
-                "recover, Inconsistent",
-                "T4: an inconsistency vote without a pending join",
+                "recover",
+                "a logged vote without a pending join",
             ),
         ];
         check_all_rows(rows, |(member_state, last_run, expected, case)| {

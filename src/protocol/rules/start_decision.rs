@@ -45,7 +45,7 @@ use super::full_disks::find_donors_blocked_by_full_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
-use super::repair::{RepairSourceUnusable, check_repair_source, protect_differing_data};
+use super::repair::{RepairSourceUnusable, check_repair_source};
 use crate::format::format_names;
 use crate::maintenance::{
     BlockedByMaintenance, MaintenanceGatedAction, copy_peers_with_maintenance_off, copy_with_maintenance_off,
@@ -380,7 +380,7 @@ fn decide_start_ignoring_maintenance(
                 Ok(reason) => match donor_wait_reason(own, others) {
                     Some(wait) => StartDecision::Wait(wait),
                     None => StartDecision::Join {
-                        reason: protect_differing_data(reason, own, others),
+                        reason,
                         members: primary.members,
                         epochs: primary.epochs,
                         position: own.position_status.position(),

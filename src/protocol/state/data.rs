@@ -29,7 +29,7 @@ pub struct DataState {
     #[serde(deserialize_with = "Option::deserialize")]
     pub identity: Option<DatadirIdentity>,
     /// Whether Galera's inconsistency voting evicted this member, which must then not join or bootstrap automatically.
-    /// Cleared at Synced, when a local bootstrap is committed, and when an unreadable state is rebuilt.
+    /// Cleared at Synced, and when a local bootstrap is committed.
     pub inconsistent: bool,
     /// The record that this member refused to join a primary component that lacks some of its data. Cleared by the same
     /// events as `inconsistent`.

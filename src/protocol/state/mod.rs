@@ -67,6 +67,8 @@ pub struct MemberStateFields {
 pub enum StateIntegrity {
     #[default]
     Intact,
+    /// The state was rebuilt from its previous copy, which lacks the last change. Lasts until Synced.
+    Rebuilt,
     /// The state was rebuilt without a previous copy, so an empty epoch history does not mean a new cluster. Lasts
     /// until Synced.
     EpochHistoryLost,
@@ -129,7 +131,7 @@ impl MemberStateFields {
     pub fn read_error(&self) -> Option<&str> {
         match &self.integrity {
             StateIntegrity::Unreadable(error) => Some(error),
-            StateIntegrity::Intact | StateIntegrity::EpochHistoryLost => None,
+            StateIntegrity::Intact | StateIntegrity::Rebuilt | StateIntegrity::EpochHistoryLost => None,
         }
     }
 

@@ -538,7 +538,7 @@ fn cluster_facts_survive_abandon_and_rebuild() {
     }));
     assert_eq!(
         *MemberState::rebuild(Some(&all)),
-        history_fields.with(|s| s.last_view.left_gracefully = true),
+        history_fields.with(|s| (s.last_view.left_gracefully, s.integrity) = (true, StateIntegrity::Rebuilt)),
         "a rebuilt state does not claim to be the last to leave"
     );
     assert_eq!(MemberState::rebuild(None).integrity, StateIntegrity::EpochHistoryLost);

@@ -444,20 +444,17 @@ impl MemberState {
     /// the cluster may have continued without it. Without a previous copy, the epoch history is marked as lost:
     /// unless a peer supplies it, the next epoch starts at seqno 0, and any returning member with data counts as
     /// diverged.
-    ///
-    /// Drops `inconsistent` and `divergence`. A rebuild happens only on a Synced member or for a forced
-    /// bootstrap, and both normally go on to clear them.
     pub fn rebuild(previous: Option<&MemberStateFields>) -> MemberState {
-        let integrity = previous.map_or(StateIntegrity::EpochHistoryLost, |before| before.integrity.clone());
+        let has_history = previous.is_some_and(|before| before.integrity != StateIntegrity::EpochHistoryLost);
+        let integrity = if has_history { StateIntegrity::Rebuilt } else { StateIntegrity::EpochHistoryLost };
         let MemberStateFields { epoch_history, bootstrap, data, origin, peers, .. } =
             previous.cloned().unwrap_or_default();
-        let DataState { epoch_id, durable_position, unsynced_sst, .. } = data;
         let PeerRecords { known_members, unrecorded_member_left, .. } = peers;
         MemberState(MemberStateFields {
             epoch_history,
             bootstrap: BootstrapState { intents: bootstrap.intents, ..BootstrapState::default() },
             join: JoinState::default(),
-            data: DataState { epoch_id, durable_position, unsynced_sst, ..DataState::default() },
+            data: DataState { identity: None, ..data },
             // These records refer to one specific process or group connection, and stay true for it.
             origin,
             last_view: LastViewState { left_gracefully: true, ..LastViewState::default() },

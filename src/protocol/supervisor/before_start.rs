@@ -180,7 +180,7 @@ impl Supervisor {
             Err(QuarantineError::NotEnoughSpace { data_bytes, free_bytes }) => (
                 format!(
                     "this member's data must be quarantined before an SST, because the cluster may lack some of its \
-                     commits. The data takes {} MiB, and {} MiB are free",
+                     data. The SST needs {} MiB, and {} MiB are free",
                     data_bytes >> 20,
                     free_bytes >> 20
                 ),

@@ -27,8 +27,10 @@ impl Supervisor {
         quarantine: bool,
         local: &LocalSnapshot,
     ) -> RequestPlan {
-        // The error log reports an inconsistency earlier than the next SQL probe would.
+        // The error log reports an inconsistency earlier than the next SQL probe would. A client can forge the line,
+        // but not the zeroed `grastate.dat`.
         let is_inconsistent = self.running_server().is_some()
+            && local.disk.grastate.content().is_none_or(|grastate| grastate.uuid.is_nil())
             && log_markers_of_last_run(&local.error_log).iter().any(|line| line.kind == LogMarkerKind::Inconsistent);
         let mut effects =
             if is_inconsistent { self.transitions().update_state(MemberState::mark_inconsistent) } else { Vec::new() };

@@ -16,7 +16,7 @@ pub struct DiskUsage {
     pub gcache_page_bytes: u64,
     /// Quarantined and abandoned data directories.
     pub quarantined_bytes: u64,
-    /// Backups in the `backup` job's default directory.
+    /// Backups in the directory that `backup-local.yml` sets.
     pub backup_bytes: u64,
     pub other_bytes: u64,
 }

@@ -26,6 +26,7 @@ use protocol::types::control::{ControlReply, ControlRequest};
 
 use super::leave_gate::LeaveGate;
 use super::leave_refusal::leave_refusal_message;
+use crate::daemon::announce_departure;
 
 /// Name of drain's own log file in the log directory. Needed because BOSH does not show a drain script's output.
 const DRAIN_LOG_FILE: &str = "drain.log";
@@ -41,7 +42,8 @@ pub fn run_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramE
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
     write_drain_log(config, format!("started: {} {}", hook_args.join(" "), environment.join(" ")));
-    let result = check_and_leave(config, hook_args.first().is_some_and(|change| change == "job_changed"));
+    let result =
+        check_and_leave(config, hook_args.first().is_some_and(|change| change == "job_changed") || is_disk_resized());
     let seconds = started_at.elapsed().as_secs_f64();
     match &result {
         Ok(DrainOutcome::Left(summary)) => write_drain_log(config, format!("done after {seconds:.1} s: {summary}")),
@@ -54,6 +56,14 @@ pub fn run_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramE
     })
 }
 
+fn is_disk_resized() -> bool {
+    let size = |variable| {
+        let state: serde_json::Value = serde_json::from_str(&std::env::var(variable).ok()?).ok()?;
+        state.get("persistent_disk")?.as_u64().filter(|size| *size > 0)
+    };
+    size("BOSH_JOB_STATE").zip(size("BOSH_JOB_NEXT_STATE")).is_some_and(|(current, next)| current != next)
+}
+
 /// Result of a drain that ran without an error. Each variant holds the message for `drain.log`.
 enum DrainOutcome {
     Left(String),
@@ -63,13 +73,19 @@ enum DrainOutcome {
 /// Runs the leave check and stops the member if it passes. `pre-stop` runs the same check, but the cluster may have
 /// changed since, and older BOSH agents do not run `pre-stop`.
 fn check_and_leave(config: &MemberConfig, restarts: bool) -> Result<DrainOutcome> {
-    let intent = BoshStopIntent { restarts, ..BoshDeleteIntent::load_saved(&config.paths).leave_intent() };
+    let saved = BoshDeleteIntent::load_saved(&config.paths).leave_intent();
+    let intent = BoshStopIntent { restarts: restarts || saved.restarts, ..saved };
     let mut gate = LeaveGate::new(config, intent);
     let outcome = match gate.wait_until_allowed(|message| write_drain_log(config, message))? {
         Ok(LeaveAllowed::PeersServing(_) | LeaveAllowed::Maintenance)
             if switchover::is_writer(config, config.self_and_peers()?.0) =>
         {
             leave_as_writer(config, &mut gate)
+        }
+        // The supervisor announces only a graceful leave. The leave rule has shown that the cluster has this member's data.
+        decision @ Ok(LeaveAllowed::NotPrimary) if intent.instance_deleted => {
+            let own = config.self_and_peers()?.0;
+            leave_if_allowed(config, decision).inspect(|_| announce_departure(config, own))
         }
         decision => leave_if_allowed(config, decision),
     };

@@ -9,21 +9,25 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
         LeaveRefused::OnlyCopy { .. } => {
             "BOSH would detach its disk. Add other members first and wait until they are Synced. To replace all \
              members, add the new ones in one deploy and remove the old ones in the next. If the instance group was \
-             renamed, deploy the previous name again"
+             renamed without migrated_from, deploy the previous name again. If the cluster is serving and this \
+             member has failed, run `galera-ctl rejoin` on it"
         }
         LeaveRefused::WouldNotRestart(_) => {
-            "Start them first with `bosh start`. If BOSH has deleted them, repeat the command with --skip-drain: this \
-             member then restarts on its own"
+            "Start them first with `bosh start`. To stop the whole cluster, run `bosh stop` without --hard first. To \
+             accept an outage, run `galera-ctl maintenance on --reason TEXT` and try again. Afterwards, run \
+             `galera-ctl maintenance off --force` and follow `galera-ctl status`"
         }
         LeaveRefused::OnlyArbitratorRemains => {
             "Stop the arbitrator with `bosh stop --no-converge`, try again, and then start the arbitrator"
         }
-        LeaveRefused::PeersNotReady(_) | LeaveRefused::JoinerVoteNeeded(_) | LeaveRefused::PeerLeavesFirst(_) => {
-            &format!(
-                "Fix that first ({}). To stop it anyway, use --skip-drain, which still stops mariadbd gracefully",
-                errand_command("diagnose", instance)
-            )
+        LeaveRefused::JoinerVoteNeeded(_) | LeaveRefused::PeerLeavesFirst(_) => {
+            &format!("Fix that first ({}), and try again", errand_command("diagnose", instance))
         }
+        LeaveRefused::PeersNotReady(_) => &format!(
+            "Fix that first ({}). To continue without a member that is gone for good, run `galera-ctl maintenance on \
+                 MEMBER --reason TEXT` with the name of the lost member, and try again",
+            errand_command("diagnose", instance)
+        ),
     };
     format!("{instance} cannot leave: {refusal}. {remedy}")
 }

@@ -17,6 +17,7 @@ use galera::position::Position;
 use host::agent_api::coordinator_commands::send_member_command;
 use host::config::MemberConfig;
 use host::net::control_socket::send_request;
+use host::observe::free_disk_bytes;
 use host::random::random_uuid;
 use host::{log, print_line};
 use protocol::coordinator::{
@@ -26,7 +27,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::bootstrap::ForcedBootstrap;
 use protocol::rules::restore::{
-    RestoreConsent, check_consent_to_stop_serving_members, check_restore, cluster_state_uuid,
+    RestoreConsent, RestoreRefused, check_consent_to_stop_serving_members, check_restore, cluster_state_uuid,
     current_state_uuid_candidates, forced_bootstrap_for_restore, observation_if_supervisor_responds,
     plan_restore_epoch, primary_member_names,
 };
@@ -79,7 +80,13 @@ pub fn bootstrap_from_backup(
     let since = Instant::now();
     let peers = loop {
         let peers = runtime.poll_members();
-        match check_restore(&peers, me, consent, staged.size_bytes) {
+        // Each member creates a new redo log and gcache, and keeps the old ones with its previous data.
+        let log_bytes = config.mariadb.initial_bytes;
+        let own_space = match free_disk_bytes(&config.paths.state_dir) {
+            Some(free) if free <= log_bytes => Err(RestoreRefused::InsufficientSpace(me.clone(), free, log_bytes)),
+            _ => Ok(()),
+        };
+        match check_restore(&peers, me, consent, staged.size_bytes.saturating_add(log_bytes)).and(own_space) {
             Ok(()) => break peers,
             Err(reason) if since.elapsed() < runtime.timeouts.stop => {
                 runtime.progress.report(waiting_message(&reason, runtime.timeouts.stop))

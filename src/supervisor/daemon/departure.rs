@@ -48,7 +48,7 @@ fn poll_remaining_clients(grace: Duration, mut count: impl FnMut() -> Option<u64
 ///
 /// A peer that misses the notification errs on the safe side, but then a `bosh stop` of the whole cluster is refused at
 /// the last member. Each notification is therefore retried once.
-pub(super) fn announce_departure(config: &MemberConfig, local_member: &Member) {
+pub(crate) fn announce_departure(config: &MemberConfig, local_member: &Member) {
     let client = &AgentClient::from_config(config);
     let deleted = BoshDeleteIntent::load_saved(&config.paths).leave_intent().instance_deleted;
     let body = &PeerDepartedBody { member: local_member.name.clone(), deleted };

@@ -1,23 +1,19 @@
 //! Executes the effects of [`protocol::supervisor::transitions`]: writes to the persistent disk, and server starts.
 
-use std::path::PathBuf;
-
 use anyhow::{Context, Result, bail};
 use host::clock::BootInstant;
-use host::config::MemberConfig;
 use host::files::rename_durably;
 use host::log;
 use host::mariadbd::datadir::{DataDir, RESTORE_DIR_SUFFIX};
 use host::mariadbd::upgrade::ensure_no_downgrade;
-use host::observe::free_disk_bytes;
 use host::processes::find_mariadbd;
-use protocol::supervisor::event::{EffectsOutcome, QuarantineError, SupervisorEvent};
+use protocol::supervisor::event::{EffectsOutcome, SupervisorEvent};
 use protocol::supervisor::transitions::Effect;
 use protocol::supervisor::transitions::replace_data::AbandonOptions;
-use protocol::types::datadir::{QUARANTINE_PREFIX, timestamped_dir_suffix};
 
 use super::server_handle::ServerHandle;
 use super::{SupervisorExecutor, error_text, spawn_thread};
+use crate::quarantine::move_datadir;
 
 impl SupervisorExecutor {
     /// Executes the effects in order, and stops at the first error.
@@ -63,9 +59,8 @@ impl SupervisorExecutor {
             Effect::WriteJointView(view) => datadir.write_gvwstate_text(&view.render()),
             Effect::WritePcRecoveryView { view, use_new_uuids } => datadir.write_pc_recovery_view(view, *use_new_uuids),
             // In the background, because measuring the data directory can be slow.
-            Effect::QuarantineDatadir => {
-                self.spawn_task(|config| SupervisorEvent::QuarantineFinished(quarantine_datadir(config)))
-            }
+            &Effect::QuarantineDatadir { is_space_checked } => self
+                .spawn_task(move |config| SupervisorEvent::QuarantineFinished(move_datadir(config, is_space_checked))),
             Effect::AbandonDatadir(options) => abandon_datadir(datadir, options),
             Effect::CopyStateIntoDatadir => store.copy_member_state_to(data_path),
             Effect::InstallBackup => rename_durably(&datadir.sibling_path(RESTORE_DIR_SUFFIX), data_path),
@@ -83,18 +78,6 @@ impl SupervisorExecutor {
             Effect::StopServer(_) | Effect::Promote(_) | Effect::Reevaluate | Effect::CoordinateBootstrap(..) => Ok(()),
         }
     }
-}
-
-/// Moves the data directory away before an SST, and returns its new path.
-fn quarantine_datadir(config: &MemberConfig) -> Result<PathBuf, QuarantineError> {
-    let (datadir, io_error) = (DataDir::new(&config.mariadb.data_dir), |e| QuarantineError::Io(error_text(e)));
-    let data_bytes = datadir.size_bytes().map_err(io_error)?;
-    let free_bytes = free_disk_bytes(&config.paths.state_dir).unwrap_or_default();
-    // The SST that follows needs about as much space as the current data.
-    if free_bytes <= data_bytes + data_bytes / 10 {
-        return Err(QuarantineError::NotEnoughSpace { data_bytes, free_bytes });
-    }
-    datadir.quarantine(&timestamped_dir_suffix(QUARANTINE_PREFIX, &log::now_rfc3339())).map_err(io_error)
 }
 
 fn abandon_datadir(datadir: &DataDir, options: &AbandonOptions) -> Result<()> {

@@ -47,6 +47,7 @@ use protocol::types::control::ControlReply;
 use protocol::types::fence::Fence;
 
 pub use self::bosh_start_marker::write_bosh_start_marker;
+pub(crate) use self::departure::announce_departure;
 use self::request_handoff::QueuedRequest;
 use self::server_handle::ServerHandle;
 use crate::coordinator::IncidentRecorder;

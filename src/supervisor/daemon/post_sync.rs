@@ -5,11 +5,11 @@ use anyhow::{Context, Result};
 use galera::gvwstate::SavedView;
 use galera::log_markers::last_bootstrap_position;
 use host::agent_api::client::AgentClient;
-use host::config::{self, MemberConfig, SeedConfig};
+use host::config::MemberConfig;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::{self, upgrade};
 use host::sql;
-use host::sql::seed::{self, AppliedSeedDigest};
+use host::sql::seed;
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::AppliedBeforeViewCheckpoint;
 use protocol::supervisor::event::{PrimaryOriginFindings, ServerEvent};
@@ -73,11 +73,7 @@ pub(super) fn seed_databases(server: &ServerHandle) -> ServerEvent {
 
 /// Creates the configured databases and users, and returns the changes.
 fn apply_seed_file(config: &MemberConfig) -> Result<Vec<String>> {
-    let wanted: SeedConfig = config::load(&config.paths.seed_file)?;
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
         .context("could not connect to mariadbd for seeding")?;
-    let known = AppliedSeedDigest::load(&config.paths.state_dir, &config.paths.seed_file)?;
-    let changed = seed::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
-    known.mark_applied()?;
-    Ok(changed)
+    seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.paths.state_dir)
 }

@@ -5,6 +5,7 @@
 //! - After a start: [`readiness`].
 
 pub mod cluster_name_check;
+pub mod group_name_check;
 pub mod option_check;
 pub mod readiness;
 pub mod rejected_options;

@@ -11,6 +11,7 @@ use anyhow::{Context, Result, bail};
 use galera::release_series::ReleaseSeries;
 use galera::server_errors::error_messages;
 use host::config::MemberConfig;
+use host::mariadbd::start_marks::SUPERVISED_ARGUMENT;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::child_command::mariadb_command;
 
@@ -58,6 +59,7 @@ fn dry_run(
         let mut child = mariadb_command(&config.mariadb.program)
             .arg(format!("--defaults-file={}", defaults_file.display()))
             .arg(format!("--datadir={}", scratch_dir.display()))
+            .arg(SUPERVISED_ARGUMENT)
             .args(arguments)
             .stdin(Stdio::null())
             .stdout(Stdio::null())

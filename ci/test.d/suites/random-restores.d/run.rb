@@ -65,14 +65,12 @@ module RandomRestores
         acting.join
         @cluster.wait_healthy
       end
-      # DDL during an SST can make the joiner inconsistent (docs/src/reference/limitations.md).
-      generator = :transaction if event == :replace_disk
-      run_transaction(generator) { running.join } while running.alive?
+      run_transaction { running.join } while running.alive?
       running.join
     end
 
-    def run_transaction(generator = nil, &wait_for_event)
-      @client.run_transaction(generator, &wait_for_event)
+    def run_transaction(&wait_for_event)
+      @client.run_transaction(&wait_for_event)
       sleep(@pause_random.rand * MAX_PAUSE)
     end
 

@@ -12,10 +12,9 @@ use clap::Args;
 use diagnostics::backup_summary;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use host::mariadbd::datadir::DataDir;
 use host::mariadbd::last_run_log_markers;
 use host::net::control_socket::send_request;
-use host::observe::{self, free_disk_bytes};
+use host::observe;
 use host::print_line;
 use host::state::backup_status_file;
 use protocol::exit_codes::ProgramExit;
@@ -25,6 +24,7 @@ use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use supervisor::quarantine::measure_space_for_sst;
 use terminal::wrap_indented;
 
 use self::choices::{QuarantineDumpInstructions, RejoinChoices};
@@ -156,13 +156,9 @@ fn can_join_automatically(observation: &Observation, primaries: &PrimaryComponen
 
 /// Prints the data size and the free space. Returns whether an SST fits next to the quarantined data.
 pub(super) fn report_and_check_disk_space(config: &MemberConfig) -> Result<bool> {
-    let (size, free) = (
-        DataDir::new(&config.mariadb.data_dir).size_bytes()?,
-        free_disk_bytes(&config.paths.state_dir).unwrap_or_default(),
-    );
-    print_line!("This member's data takes {} MiB; {} MiB are free for the SST.", size >> 20, free >> 20);
-    // Assume that the SST is about as large as the local data, plus 10%.
-    Ok(free > size + size / 10)
+    let (needed, free) = measure_space_for_sst(config)?;
+    print_line!("The SST needs about {} MiB; {} MiB are free.", needed >> 20, free >> 20);
+    Ok(free > needed)
 }
 
 fn print_choices(config: &MemberConfig, data_id: &str, observation: &Observation) {

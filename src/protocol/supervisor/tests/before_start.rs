@@ -202,7 +202,7 @@ fn failed_quarantine_keeps_the_data_and_refuses_to_join() {
     let mut vm = quarantining();
     let error = QuarantineError::NotEnoughSpace { data_bytes: 9 << 20, free_bytes: 2 << 20 };
     assert_eq!(vm.send(SupervisorEvent::QuarantineFinished(Err(error))), "data.quarantine_failed");
-    vm.assert_output("takes 9 MiB, and 2 MiB are free\"");
+    vm.assert_output("needs 9 MiB, and 2 MiB are free\"");
     assert!(vm.supervisor.status().join_refusal.unwrap().contains("--delete"));
     assert_eq!(vm.first_second_with("PollPeers"), Some(30));
 }

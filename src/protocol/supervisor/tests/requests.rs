@@ -155,6 +155,8 @@ fn abandon_stops_a_running_server_only_if_it_is_inconsistent() {
     let mut vm = TestExecutor::synced();
     assert_eq!(vm.request(abandon_request(true)), "Refused");
     vm.sample.local.error_log = "[ERROR] WSREP: Inconsistency detected: Inconsistent by consensus on 1".into();
+    assert_eq!(vm.request(abandon_request(true)), "Refused", "a client can write that line");
+    vm.sample.local.disk.grastate = FileState::Absent;
     assert_eq!(vm.request(abandon_request(true)), "SaveState StopServer RunFinalProbe InProgress");
 }
 

@@ -86,7 +86,10 @@ pub enum Effect {
         use_new_uuids: bool,
     },
     /// Renames the data directory to keep its contents, leaving the member without data.
-    QuarantineDatadir,
+    QuarantineDatadir {
+        /// Whether a restore has already checked that its data fits, which may be much less than this member's.
+        is_space_checked: bool,
+    },
     /// Renames or deletes the data directory at an operator's request.
     AbandonDatadir(AbandonOptions),
     /// Copies the member state file, unchanged, into the data directory.
@@ -109,7 +112,7 @@ pub enum Effect {
 impl Effect {
     /// Returns whether the effect may be executed only while `mariadbd` is down.
     pub fn requires_stopped_server(&self) -> bool {
-        matches!(self, Effect::StartServer(_) | Effect::QuarantineDatadir | Effect::AbandonDatadir(_))
+        matches!(self, Effect::StartServer(_) | Effect::QuarantineDatadir { .. } | Effect::AbandonDatadir(_))
     }
 }
 

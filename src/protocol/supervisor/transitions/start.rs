@@ -81,7 +81,9 @@ impl Transitions<'_> {
         if !allowed.cluster_has_all_data() {
             return vec![
                 Effect::Log(LogEvent::warn("data.quarantine_planned", &[("reason", allowed)])),
-                Effect::QuarantineDatadir,
+                Effect::QuarantineDatadir {
+                    is_space_checked: matches!(allowed, JoinAllowed::DiscardedByRestore { .. }),
+                },
             ];
         }
         let mut builder = self.effect_builder();

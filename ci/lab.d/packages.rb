@@ -13,6 +13,7 @@ class Lab
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
                  resolveip mariadb-dump mariadb-tzinfo-to-sql].freeze
+    SST_SCRIPT = File.expand_path('../../src/sst/wsrep_sst_paused_backup', __dir__)
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
     COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
     # Debian's versions of these differ from the release's. `ci/test packages` compiles them.
@@ -51,6 +52,8 @@ class Lab
       compiled.each { |name| link(compiled_package(name), File.join(@dir, name)) }
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
       raise Error, "MariaDB #{series.name} is not installed: run `ci/setup demo mariadb-11.8`" unless names.include?(series.package)
+      # A copy, because vcap may not be able to read the checkout.
+      ((Series::ALL.map(&:package) & names) - compiled).each { |name| FileUtils.install(SST_SCRIPT, File.join(@dir, name, 'bin'), mode: 0o755) }
       install_mariadb_galera unless compiled.include?('mariadb-galera')
       # Optional, because most benchmarks do not build it.
       install_executable('galera-backup') if !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))

@@ -53,8 +53,8 @@ RSpec.describe 'The release', type: :rendering do
       end
 
       it 'has entry points that only exec an executable of this release' do
-        # These two wrap the firewall's and MariaDB's programs.
-        (templates.grep(%r{\Abin/}) - %w[bin/close-admin-port bin/wsrep_sst_paused_backup]).each do |file|
+        # The entry points call close-admin-port, which wraps the firewall's programs.
+        (templates.grep(%r{\Abin/}) - ['bin/close-admin-port']).each do |file|
           lines = read('jobs', job, 'templates', file).lines
           expect(lines.size).to be <= 10
           # galera-ctl finds the configuration of the member or arbitrator on its VM.
@@ -120,7 +120,7 @@ RSpec.describe 'The release', type: :rendering do
 
   describe 'packages' do
     it 'include every source file that Cargo needs' do
-      globs = %w[mariadb-galera galera-backup].flat_map { |name| YAML.safe_load(read('packages', name, 'spec'))['files'] }
+      globs = %w[mariadb-galera galera-backup mariadb].flat_map { |name| YAML.safe_load(read('packages', name, 'spec'))['files'] }
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
       sources = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
       # Test-only files and job templates are left out, and the toolchain is a separate package.

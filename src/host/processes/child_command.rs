@@ -11,8 +11,6 @@ use std::process::Command;
 const SYSTEM_PATH: [&str; 4] = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 /// The BOSH package with `socat`, which the SST script looks up in `PATH`.
 const SOCAT_DIR: &str = "/var/vcap/packages/socat/bin";
-/// The directory with `wsrep_sst_paused_backup`.
-const JOB_BIN_DIR: &str = "/var/vcap/jobs/mariadb/bin";
 
 /// Builds a command whose environment contains only the system's `PATH`.
 ///
@@ -35,10 +33,7 @@ pub fn mariadb_command(program: &Path) -> Command {
 /// Returns the directories in which the MariaDB program `program` finds SST scripts and their tools, in search order.
 fn mariadb_search_path(program: &Path) -> Vec<PathBuf> {
     let own_dir = program.parent().filter(|dir| dir.is_absolute()).map(Path::to_path_buf);
-    own_dir
-        .into_iter()
-        .chain([SOCAT_DIR].into_iter().chain(SYSTEM_PATH).chain([JOB_BIN_DIR]).map(PathBuf::from))
-        .collect()
+    own_dir.into_iter().chain([SOCAT_DIR].into_iter().chain(SYSTEM_PATH).map(PathBuf::from)).collect()
 }
 
 /// Builds a command that runs another program of this release with the current environment. The environment is that
@@ -57,7 +52,7 @@ mod tests {
         assert_eq!(environment(external_command("env")), "PATH=/usr/sbin:/usr/bin:/sbin:/bin\n");
         assert_eq!(
             environment(mariadb_command(Path::new("/usr/bin/env"))),
-            "PATH=/usr/bin:/var/vcap/packages/socat/bin:/usr/sbin:/usr/bin:/sbin:/bin:/var/vcap/jobs/mariadb/bin\n"
+            "PATH=/usr/bin:/var/vcap/packages/socat/bin:/usr/sbin:/usr/bin:/sbin:/bin\n"
         );
     }
 }

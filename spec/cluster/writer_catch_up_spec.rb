@@ -64,6 +64,7 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     session.query('COMMIT')
     wait('the old writer to open again') { writer_status(writer).then { |status| status['phase'] == 'open' && status['term'] > term } }
     expect(wait('the proxy to serve') { read_note }).to eq([writer, '1'])
+    expect(connect('proxy/0').query('SELECT SLEEP(2)')).to eq([['0']])
     locks.each_value(&:close)
     stop.join
     expect(wait('a new writer') { read_note }).to match([satisfy { |member| others.include?(member) }, '1'])

@@ -38,6 +38,8 @@ const PEER_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time for which the writer must fail its health check before it hands over.
 const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
+/// Time for which a writer serves again after no member took the role from it. Each attempt disconnects the clients.
+const HANDOVER_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The rest of the agent's view of the writer thread.
 #[derive(Debug)]
@@ -88,6 +90,7 @@ pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::i
         grace: None,
         vacant_since: None,
         unhealthy_since: None,
+        handover_failed_at: None,
         peers_due_at: Instant::now(),
         polls_fast_until: Instant::now(),
     };
@@ -104,6 +107,7 @@ struct WriterElection {
     grace: Option<SessionGrace>,
     vacant_since: Option<Instant>,
     unhealthy_since: Option<Instant>,
+    handover_failed_at: Option<Instant>,
     peers_due_at: Instant,
     polls_fast_until: Instant,
 }
@@ -262,7 +266,7 @@ impl WriterElection {
             }
             WriterStep::OpenServer => {
                 gate.open()?;
-                self.status.successor = None;
+                self.handover_failed_at = self.status.successor.take().map(|_| Instant::now());
                 self.set_phase(WriterPhase::Open);
                 let (term, record) = (claimed_view()?.term() + 1, claimed_view()?.record.clone());
                 let previous = record.map_or("none".into(), |record| record.holder.name);
@@ -356,6 +360,8 @@ impl WriterElection {
         let delay = if is_slow && !refuses_logins { LOGIN_TIMEOUT } else { UNHEALTHY_DELAY };
         if health.state == HealthState::Stopping {
             Some(HandoverReason::Stopping)
+        } else if health.healthy && self.handover_failed_at.is_some_and(|at| at.elapsed() < HANDOVER_RETRY_DELAY) {
+            None
         } else if is_draining {
             Some(HandoverReason::Requested)
         } else if self.unhealthy_since.is_some_and(|since| since.elapsed() >= delay) {

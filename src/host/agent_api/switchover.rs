@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use protocol::rules::switchover::most_advanced_successor;
 use protocol::types::cluster_topology::Member;
-use protocol::types::observation::SqlProbe;
+use protocol::types::observation::{Observation, SqlProbe};
 use protocol::types::writer::{WriterPhase, WriterStatus};
 
 use super::client::{AgentClient, block_on};
@@ -78,7 +78,11 @@ impl ClientDrain<'_> {
         let polled = (0..MAX_WRITER_POLLS)
             .filter_map(|_| client.poll_members(&[member]).pop())
             .find(|peer| peer.observation().is_some_and(|o| o.sql != SqlProbe::TimedOut));
-        let writer = polled.as_ref().and_then(|peer| peer.observation()).filter(|o| o.is_writer());
+        // A writer that has closed for a handover still holds the role until a successor claims it.
+        let holds_role = |o: &&Observation| {
+            o.is_writer() || o.writer.as_ref().is_some_and(|status| status.holder.as_ref() == Some(&member.name))
+        };
+        let writer = polled.as_ref().and_then(|peer| peer.observation()).filter(holds_role);
         let Some(seqno) = writer.and_then(|o| o.wsrep.as_ref().filter(|w| w.is_primary())?.last_committed) else {
             return Ok(());
         };

@@ -117,7 +117,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     # https://github.com/phpmyadmin/phpmyadmin/pull/13737 and https://github.com/dbeaver/dbeaver/issues/3549
     rows(0, "UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', PASSWORD('new')) WHERE User = 'clerk'; FLUSH PRIVILEGES")
     # DDL is replicated without its session variables, as in https://github.com/percona/percona-xtradb-cluster/pull/2366
-    lab.sql(0, "SET SESSION innodb_strict_mode = ON; ALTER TABLE shop.prices #{(1..230).map { |n| "ADD c#{n} VARCHAR(10)" }.join(', ')}")
+    rows(0, "SET time_zone = '+05:00'; ALTER TABLE shop.prices ADD since TIMESTAMP DEFAULT '2020-01-01 12:00:00'")
 
     wait('status to name the account and the table') { status_text.then { |text| %w[MembersDiffer clerk shop.prices].all? { |word| text.include?(word) } } }
     rows(0, 'DROP USER clerk; DROP TABLE shop.prices')

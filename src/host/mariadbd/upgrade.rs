@@ -16,6 +16,7 @@ use super::datadir::DataDir;
 use crate::config::MemberConfig;
 use crate::mariadbd::read_server_version;
 use crate::processes::child_command::mariadb_command;
+use crate::sql::heartbeat::HEARTBEAT_DATABASE;
 use crate::sql::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
 use crate::{log, processes};
@@ -141,8 +142,9 @@ fn run_mariadb_upgrade(
     let prober = SqlProberWithFallbackConnection::default();
     // If the query fails, treat the list as empty and try again at the next poll.
     let list_sessions = || prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
-    // The agent keeps a busy session of the same user, which must not count as the upgrade's progress.
-    let last_earlier_id = list_sessions().iter().map(|session| session.id).max();
+    // The agent's busy sessions have the same user, but select none of the databases that the upgrade works on.
+    let may_be_upgrade =
+        |session: &ProcesslistSession| session.database.as_deref().is_some_and(|name| name != HEARTBEAT_DATABASE);
     let mut child = command
         .current_dir(&config.mariadb.data_dir)
         // Child processes do the actual work, and must be killed together with it.
@@ -168,7 +170,7 @@ fn run_mariadb_upgrade(
             }
             None if last_polled_at.elapsed() >= SESSION_POLL_INTERVAL => {
                 let mut current = list_sessions();
-                current.retain(|session| session.is_applier() || Some(session.id) > last_earlier_id);
+                current.retain(|session| session.is_applier() || may_be_upgrade(session));
                 if let Some(blocked_applier) = find_blocked_applier(&previous, &current) {
                     kill_and_restore_log_settings(&mut child, config, log_settings);
                     return Ok(UpgradeAttemptOutcome::YieldedToApplier(blocked_applier));

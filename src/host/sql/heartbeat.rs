@@ -4,7 +4,7 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 
 /// This release's own database. Its `heartbeat` table is used to check that writes replicate to every member.
-pub(super) const HEARTBEAT_DATABASE: &str = "mariadb_galera";
+pub(crate) const HEARTBEAT_DATABASE: &str = "mariadb_galera";
 
 /// Writes a token to the heartbeat table, for the other members to read back as a replication check.
 pub fn write_heartbeat_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {

@@ -349,22 +349,25 @@ pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::
 
 /// Lists all other sessions from the process list.
 pub fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
-    type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Option<LossyUtf8Column>, Option<LossyUtf8Column>);
-    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512) \
+    type Text = Option<LossyUtf8Column>;
+    type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Text, Text, Text);
+    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512), DB \
         FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<SessionRow> = connection.query(statement)?;
-    let session = |(id, query_id, LossyUtf8Column(user), command, os_thread_id, state, statement): SessionRow| {
-        ProcesslistSession {
-            id,
-            query_id,
-            user,
-            command,
-            os_thread_id,
-            state: state.unwrap_or_default().0,
-            statement_prefix: statement.unwrap_or_default().0,
-        }
-        .with_corrected_state()
-    };
+    let session =
+        |(id, query_id, LossyUtf8Column(user), command, os_thread_id, state, statement, database): SessionRow| {
+            ProcesslistSession {
+                id,
+                query_id,
+                user,
+                command,
+                os_thread_id,
+                state: state.unwrap_or_default().0,
+                statement_prefix: statement.unwrap_or_default().0,
+                database: database.map(|name| name.0),
+            }
+            .with_corrected_state()
+        };
     Ok(rows.into_iter().map(session).collect())
 }
 

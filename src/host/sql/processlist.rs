@@ -42,6 +42,8 @@ pub struct ProcesslistSession {
     pub state: String,
     /// The first 512 characters of the current statement.
     pub statement_prefix: String,
+    /// The session's default database.
+    pub database: Option<String>,
 }
 
 impl ProcesslistSession {
@@ -144,6 +146,7 @@ mod tests {
             os_thread_id: id,
             state,
             statement_prefix: statement.into(),
+            database: None,
         }
     }
 

@@ -29,7 +29,12 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
 
   def export_and_import
     expect(run_section('Step 4').first).to start_with('-- Dump completed')
+    # How MariaDB 10.1 begins a view. The lab's source server is newer.
+    placeholder = "/*!50001 CREATE TABLE app.v (\n  n tinyint NOT NULL\n) ENGINE=MyISAM */;\nDROP TABLE app.v;\n"
+    expect(lab.exec(1, 'sh', '-c', 'gzip >> /var/vcap/store/migration/dump.sql.gz', stdin: placeholder)).to be_ok if @old.vm.name.start_with?('mariadb')
     expect(run_section('Step 5')).to eq(["Import completed\n"])
+    # The examples log in on the other member, which applies the grants last.
+    rows(0, 'SET wsrep_sync_wait = 1; SELECT 1')
   end
 
   def checksums_match? = run_section('Step 9').uniq.size == 1

@@ -159,7 +159,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
             'CREATE TABLE merged (id INT) ENGINE = MERGE UNION = (part); DROP TABLE part')
     take_backup(0)
     # The result depends on the cluster at the time of the backup, not at the time of the verification.
-    rows(0, 'DROP DATABASE shop')
+    without_guards { rows(0, 'DROP DATABASE shop') }
     expect(expect_success(backup(0, 'verify')).text).to include('Verified: ', 'already broken in the cluster', 'shop.discarded', 'shop.merged')
     expect(newest_verification).to include('passed' => true, 'broken_tables' => %w[shop.discarded shop.merged])
     expect(backup(0, 'list').text).to include('except for shop.discarded')

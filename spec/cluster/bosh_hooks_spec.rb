@@ -61,7 +61,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
 
     it 'fail the health check at once, and close client connections only after the grace period' do
       # The writer closes its sessions when it hands over, and earlier examples can leave the role on any member.
-      expect_success(ctl(0, 'switchover')) if value(1, 'SELECT @@read_only') == '0'
+      expect(ctl(0, 'switchover')).to be_ok if value(1, 'SELECT @@read_only') == '0'
       expect(lab.sql(1, "CREATE USER IF NOT EXISTS client IDENTIFIED BY 'x'")).to be_ok
       client = "mariadb --no-defaults -h #{lab.address(1)} -u client -px --batch -N -e"
       expect_disconnects = lambda do |expected|

@@ -20,7 +20,8 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
   end
 
   it 'ignores concurrent writes, finds one changed row among them, and clears the difference once it is gone' do
-    create('busy', 'CREATE TABLE t (id INT PRIMARY KEY, n INT, flag INT); INSERT INTO t SELECT seq, 0, 0 FROM seq_1_to_20000; CREATE TABLE log (n INT)')
+    create('busy', 'CREATE TABLE t (id INT PRIMARY KEY, n INT, flag INT); INSERT INTO t SELECT seq, 0, 0 FROM seq_1_to_20000')
+    without_guards { rows(0, 'CREATE TABLE busy.log (n INT)') }
     while_repeating('UPDATE busy.t SET flag = 1 - flag WHERE id IN (1, 5000, 12344); UPDATE busy.t SET n = n + 1 WHERE id = 7; INSERT INTO busy.log VALUES (RAND() * 1e6);') do
       2.times { expect(check('--database', 'busy')).to match([0, include('result' => 'identical')]) }
       change_only(2, 'UPDATE busy.t SET n = NULL WHERE id = 12345')

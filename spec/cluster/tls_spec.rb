@@ -79,13 +79,13 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     expect(admin_sql('SELECT 1', host: lab.address('proxy/0')).err).to include('ERROR 2026')
   end
 
-  it 'shows the status pages to a browser with the password, and requires a client certificate for all other routes' do
+  it 'shows the status pages to a browser with the password, and requires a client certificate for all other routes but the metrics' do
     agent, password = 'https://members.mariadb-galera.internal:9200', ['--user', credentials(0).join(':')]
     expect(browse("#{agent}/page?live", *password)).to match([200, include('<!DOCTYPE html>')])
     expect(browse("#{agent}/page").first).to eq(401)
     paths = YAML.safe_load_file(File.join(RELEASE_DIR, 'docs/src/reference/openapi.yaml'), aliases: true)['paths']
-    requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } - [%w[GET /page]]
-    expect(requests).to include(%w[POST /v1/stop], %w[GET /metrics])
+    requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } - [%w[GET /page], %w[GET /metrics]]
+    expect(requests).to include(%w[POST /v1/stop], %w[GET /])
     expect(requests.map { |method, path| browse(agent + path, '-X', method, *password) }).to all(match([403, include('client certificate')]))
 
     proxy = 'https://sql.mariadb-galera.internal:8080/'

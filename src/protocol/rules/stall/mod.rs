@@ -83,7 +83,11 @@ fn blocks_cluster(own: &StalledMember, others: &[&WsrepStatus]) -> bool {
             are_paused || is_lost_writer
         }
         StallCause::Lock(_) | StallCause::RowLock | StallCause::Unknown => {
-            let is_awaited = own.is_writer || own.wsrep.is_some_and(|own| own.flow_control_requested);
+            // After a short partition, the member sends no flow control until it has applied the new view. It would
+            // keep its vote and queue writes without a limit.
+            let misses_view = |own: &WsrepStatus| others.iter().all(|peer| peer.cluster_conf_id > own.cluster_conf_id);
+            let is_awaited =
+                own.is_writer || own.wsrep.is_some_and(|own| own.flow_control_requested || misses_view(own));
             is_awaited && is_behind
         }
     }

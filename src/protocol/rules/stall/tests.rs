@@ -49,6 +49,24 @@ fn member_leaves_only_if_the_others_can_continue() {
     });
 }
 
+#[test]
+fn member_that_cannot_apply_the_current_view_leaves_without_flow_control() {
+    for (conf_id, expected) in [(5, Ok(())), (7, Err(RemovalRefused::NotBlocking))] {
+        let others = [1, 2].map(|n| reachable(synced(n).with_wsrep(|w| w.cluster_conf_id = Some(7))));
+        let wsrep =
+            throttling(8).map(|w| WsrepStatus { cluster_conf_id: Some(conf_id), flow_control_requested: false, ..w });
+        let stall = WriteStall::default();
+        let own = StalledMember {
+            name: "mysql/0",
+            stall: &stall,
+            wsrep: wsrep.as_ref(),
+            is_writer: false,
+            in_maintenance: false,
+        };
+        assert_eq!(check_removal(&own, &others), expected);
+    }
+}
+
 // Covers: H6, T6
 #[test]
 fn member_leaves_only_if_clients_wait_for_it_alone() {

@@ -35,7 +35,7 @@ RSpec.describe 'templates/', type: :rendering do
       it "accepts the ops file under \"#{block.heading}\" in #{page}" do
         # The operator sets this variable by hand.
         File.write(file = File.join(@directory, 'guide.yml'), block.code.sub('((galera_agent_previous_password))', 'previous'))
-        groups = Lab::Manifest.new(deployment, ops: [ops['backup'], file], variables_file: File.join(@directory, 'variables.yml')).groups
+        groups = Lab::Manifest.new(deployment, ops: [*ops.values_at('backup', 'backup-local'), file], variables_file: File.join(@directory, 'variables.yml')).groups
         groups.flat_map { |group| group['jobs'] }.each do |job|
           declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys
           expect(undeclared(declared, job['properties'] || {})).to eq([])
@@ -196,7 +196,12 @@ RSpec.describe 'templates/', type: :rendering do
     ca = OpenSSL::X509::Certificate.new(agent['ca'])
     server_cert = OpenSSL::X509::Certificate.new(agent.dig('server', 'certificate'))
     expect(OpenSSL::SSL.verify_certificate_identity(server_cert, agent['server_name'])).to be(true)
-    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), *mariadb['tls'].values_at('replication', 'server').map { |f| OpenSSL::X509::Certificate.new(f['certificate']) }]
+    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), OpenSSL::X509::Certificate.new(mariadb.dig('tls', 'server', 'certificate'))]
       .each { |certificate| expect(certificate.verify(ca.public_key)).to be(true) }
+  end
+
+  it 'trusts only the replication certificate for replication' do
+    ca, *leaves = [%w[replication ca], %w[replication certificate], %w[server certificate]].map { |path| OpenSSL::X509::Certificate.new(mariadb.dig('tls', *path)) }
+    expect(leaves.map { |leaf| leaf.verify(ca.public_key) }).to eq([true, false])
   end
 end

@@ -427,7 +427,7 @@ pub enum SeedUserRole {
     Minimal,
 }
 
-/// Because of defects in MariaDB, an account that can create triggers, or both views and routines, can gain privileges.
+/// Because of defects in MariaDB, an account that can create views or triggers can gain all privileges.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredObjectKind {

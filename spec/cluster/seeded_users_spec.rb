@@ -8,10 +8,17 @@ RSpec.describe 'seeded users', type: :cluster do
   users = { 'metrics' => reader, 'login' => { 'role' => 'minimal', 'password' => 'x' }, 'former' => { 'role' => 'admin', 'password' => 'x' } }
   log_everything = { 'general_log' => 1, 'general_log_file' => '/var/vcap/sys/log/mariadb/general.txt', 'slow_query_log' => 1,
                  'slow_query_log_file' => '/var/vcap/sys/log/mariadb/slow.txt', 'long_query_time' => 0 }
-  ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::MINIMAL, properties: { 'mariadb.seeded_users' => users, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } })
+  databases = ['a', { 'name' => 'b', 'collation' => 'utf8mb4_bin' }, { 'name' => 'c', 'character_set' => 'latin1' }]
+  properties = { 'mariadb.seeded_users' => users, 'mariadb.seeded_databases' => databases, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } }
+  ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::MINIMAL, properties: properties)
 
   def sql_as(user, password, statement, on: 0)
     lab.exec(on, 'mariadb', '--no-defaults', '-h', lab.address(on), '-u', user, "-p#{password}", '-BNe', statement)
+  end
+
+  it 'get databases with their own character set and collation' do
+    collations = %w[a b c].map { |name| value(1, "USE #{name}; SELECT @@collation_database") }
+    expect(collations).to eq(%w[utf8mb4_unicode_ci utf8mb4_bin latin1_swedish_ci])
   end
 
   it 'have exactly the privileges of their role' do

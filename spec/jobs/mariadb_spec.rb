@@ -92,7 +92,7 @@ RSpec.describe 'job mariadb', type: :rendering do
 
   it 'passes special characters in names and passwords through unchanged' do
     users = seed('seeded_databases' => [Rendering::SPECIAL_CHARS], 'seeded_users' => { Rendering::SPECIAL_CHARS => { 'role' => 'minimal', 'password' => "#{Rendering::SPECIAL_CHARS}\nline" } })
-    expect(users['databases']).to eq([Rendering::SPECIAL_CHARS])
+    expect(users['databases']).to eq([{ 'name' => Rendering::SPECIAL_CHARS }])
     expect(users['users'].first.values_at('name', 'password')).to eq([Rendering::SPECIAL_CHARS, "#{Rendering::SPECIAL_CHARS}\nline"])
     expect(member(links: links(agent: { 'password' => Rendering::SPECIAL_CHARS }))['agents']['password']).to eq(Rendering::SPECIAL_CHARS)
   end

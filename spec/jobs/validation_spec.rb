@@ -105,7 +105,7 @@ RSpec.describe 'Property validation', type: :rendering do
       *%w[wsrep_sst_method loose-loose-wsrep-sst-method any.wsrep_sst_method ignore_db_dirs].map { |name| [mysqld.(name => 'x'), /\Aadditional_my_cnf.mysqld.#{name}: must not be set/] },
       [{ 'additional_my_cnf' => { 'MYSQLD' => { 'wsrep_sst_method' => 'mysqldump' } } }, /\Aadditional_my_cnf.MYSQLD.wsrep_sst_method: must not be set/],
       *[0, 2.0, '4; id', ''].map { |value| [{ 'sst_threads' => value }, /\Asst_threads: expected a whole number from 1 to 64/] },
-      [{ 'character_set_server' => 'utf8' }, /\Acollation_server: utf8mb4_unicode_ci is not a collation of character_set_server utf8\./],
+      [{ 'character_set_server' => 'utf8' }, /\Acollation_server: utf8mb4_unicode_ci is not a collation of character set utf8\./],
       [{ 'collation_server' => 'utf8mb4_0900_ai_ci' }, /\Acollation_server: .* Write utf8mb4_unicode_520_ci/],
       [{ 'audit_log.events' => 'connect,query' }, /\Aaudit_log.events: expected a list/],
       [{ 'audit_log.events' => %w[CONNECT EVERYTHING] }, /\Aaudit_log.events\[1\]: expected CONNECT, .* found "EVERYTHING"/],
@@ -113,6 +113,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'hooks.directory' => 'hooks' }, /\Ahooks.directory: expected an absolute path/],
 
       [{ 'seeded_databases' => [{ 'name' => 'cf', 'username' => 'cf', 'password' => 'top-secret' }] }, /\Aseeded_databases\[0\]: .* move the user to seeded_users/],
+      [{ 'seeded_databases' => [{ 'name' => 'a', 'character_set' => 'latin1', 'collation' => 'utf8mb4_bin' }] }, /\Aseeded_databases\[0\].collation: .* not a collation/],
       [{ 'seeded_databases' => ['x' * 65] }, /\Aseeded_databases\[0\]: expected a database name/],
       [{ 'seeded_users' => { 'app' => 'top-secret' } }, /\Aseeded_users.app: expected a map of role, password/],
       [user.('role' => nil), /\Aseeded_users.app.role: expected admin, schema, reader or minimal, found nothing/],

@@ -385,12 +385,22 @@ impl MemberConfig {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SeedConfig {
-    pub databases: Vec<String>,
+    pub databases: Vec<SeedDatabase>,
     /// Users to create, or to update with the configured passwords.
     pub users: Vec<SeedUser>,
     /// User names whose accounts are dropped, for all hosts.
     #[serde(default)]
     pub removed_users: Vec<String>,
+}
+
+/// A database that is created from `seed.yml`. The character set and collation default to the server's, and are never
+/// applied to an existing database, whose new tables would then not match its old ones.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SeedDatabase {
+    pub name: String,
+    pub character_set: Option<String>,
+    pub collation: Option<String>,
 }
 
 /// A MariaDB account that is created from `seed.yml`.
@@ -555,8 +565,7 @@ impl Config for BootstrapConfig {
 mod tests {
     use super::*;
 
-    const SEED: &str =
-        "databases: [cf]\nusers:\n  - {name: app, host: '%', password: 'p''\"\\n', role: schema, databases: [cf]}\n";
+    const SEED: &str = "databases: [{name: cf}]\nusers:\n  - {name: app, host: '%', password: 'p''\"\\n', role: schema, databases: [cf]}\n";
 
     #[test]
     fn valid_file_is_parsed() {
@@ -569,7 +578,7 @@ mod tests {
         for (text, expected) in [
             (SEED.replace("host:", "hots:"), ["users[0]", "hots", "expected"]),
             (SEED.replace("role: schema", "role: boss"), ["users[0].role", "boss", "admin"]),
-            (SEED.replace("databases: [cf]\nusers", "databases: 5\nusers"), ["databases", "5", "sequence"]),
+            (SEED.replace("databases: [{name: cf}]\nusers", "databases: 5\nusers"), ["databases", "5", "sequence"]),
             (SEED.replace("users:", "users: ["), ["YAML", "", ""]),
             (SEED.replace("role: schema", "role: admin"), ["users[0].databases", "schema", ""]),
             (format!("{SEED}removed_users: [old, app]"), ["removed_users", "app", "must not be removed"]),

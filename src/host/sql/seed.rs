@@ -12,7 +12,7 @@ use sha1::{Digest, Sha1};
 
 use super::heartbeat::HEARTBEAT_DATABASE;
 use super::privileges::{account, grants_of_role, read_grants, statements_for_role};
-use crate::config::{self, SeedConfig, SeedUser};
+use crate::config::{self, SeedConfig, SeedDatabase, SeedUser};
 use crate::files::{read_if_exists, write_atomically};
 use crate::sql::{LossyUtf8Column, quote_identifier, quote_literal};
 
@@ -58,12 +58,13 @@ fn seed_databases_and_users(
     let mut changed = Vec::new();
     let existing: Vec<LossyUtf8Column> =
         connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("could not list databases")?;
-    for database in wanted.databases.iter().map(String::as_str).chain([HEARTBEAT_DATABASE]) {
-        if !existing.iter().any(|LossyUtf8Column(name)| name == database) {
+    let heartbeat_database = SeedDatabase { name: HEARTBEAT_DATABASE.into(), ..SeedDatabase::default() };
+    for database in wanted.databases.iter().chain([&heartbeat_database]) {
+        if !existing.iter().any(|LossyUtf8Column(name)| *name == database.name) {
             connection
-                .query_drop(format!("CREATE DATABASE IF NOT EXISTS {}", quote_identifier(database)))
-                .with_context(|| format!("could not create database {database}"))?;
-            changed.push(format!("database {database}"));
+                .query_drop(create_database_statement(database))
+                .with_context(|| format!("could not create database {}", database.name))?;
+            changed.push(format!("database {}", database.name));
         }
     }
     let heartbeat_table: Option<u8> = connection
@@ -97,6 +98,14 @@ fn seed_databases_and_users(
         }
     }
     Ok(changed)
+}
+
+fn create_database_statement(database: &SeedDatabase) -> String {
+    let clauses: String = [("CHARACTER SET", &database.character_set), ("COLLATE", &database.collation)]
+        .into_iter()
+        .filter_map(|(keyword, value)| Some(format!(" {keyword} {}", quote_literal(value.as_ref()?))))
+        .collect();
+    format!("CREATE DATABASE IF NOT EXISTS {}{clauses}", quote_identifier(&database.name))
 }
 
 /// Returns the host part of every account with this user name.

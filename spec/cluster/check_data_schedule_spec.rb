@@ -43,4 +43,29 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     expect(lab.members.sum { |i| agent_log(i).scan(/data_check\.finished .*trigger=schedule/).size }).to eq(1)
     expect(observation(2).dig('consistency', 'last_data_check')).to include('scope' => nil, 'differing_tables' => 1)
   end
+
+  it 'resumes a scheduled check inside a table after restarts of a peer and of the checking member' do
+    rows(0, 'CREATE TABLE shop.visits (id INT PRIMARY KEY, n INT) SELECT seq AS id, 0 AS n FROM shop.seq_1_to_60000')
+    # The check after DDL must not find the differences below, so the agents forget the new table.
+    lab.members.each { |i| lab.monit(i, 'stop', 'galera-agent') }
+    wait('the agents to stop') { lab.members.all? { |i| lab.vm(i).processes('galera-agent').empty? } }
+    state = ->(instance, file) { lab.vm(instance).store('mariadb/galera', file) }
+    lab.members.each { |i| FileUtils.rm_f(Dir[state.call(i, '{altered-tables,differences,consistency*}.json')]) }
+    File.write(state.call(0, 'data-check-schedule.json'), '2')
+    config = lab.vm(0).job_file('galera-agent', 'config/galera-agent.yml')
+    File.write(config, File.read(config).sub('"rows_per_second":10000', '"rows_per_second":1000'))
+    lab.members.each { |i| lab.monit(i, 'start', 'galera-agent') }
+    checkpoint = state.call(0, 'data-check-checkpoint.json')
+    wait('a checkpoint inside the table') { File.exist?(checkpoint) && File.read(checkpoint).match?(/visits.*last_key/) }
+
+    rows(2, 'SET SESSION wsrep_on = OFF; UPDATE shop.visits SET n = 1 WHERE id IN (1, 60000)')
+    lab.restart(1)
+    wait('the check to resume') { agent_log(0).include?('from=shop.visits') }
+    lab.monit(0, 'restart', 'galera-agent')
+    summary = wait('the check to finish', 120) { observation(2).dig('consistency', 'last_data_check') }
+    expect(summary).to include('differing_tables' => 1, 'incomplete_tables' => 0, 'checked_rows' => be_between(60_100, 60_200))
+    expect(agent_log(0).scan('from=shop.visits').size).to be >= 2
+    # A check from the start would have found both rows. The recheck does, a minute later.
+    expect(observation(2).dig('consistency', 'differences', 0, 'detail')).to eq('1 row differs: id 60000')
+  end
 end

@@ -63,6 +63,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn pending_table_survives_a_restart() {
+        let table: TableName = "shop.orders".parse().unwrap();
+        let scan = |digest: &str| TableDigests::from([(table.clone(), Some(digest.to_owned()))]);
+        let mut altered = AlteredTables::default();
+        ["a", "b"].into_iter().for_each(|digest| altered.on_scan(scan(digest), Timestamp(0)));
+        let saved = serde_json::to_string(&altered.pending()).unwrap();
+        let mut resumed = AlteredTables::resume(serde_json::from_str(&saved).unwrap());
+        resumed.on_scan(scan("b"), Timestamp(SETTLE_MS));
+        assert_eq!(resumed.due(Timestamp(SETTLE_MS)), [table]);
+    }
+
+    #[test]
     fn table_is_due_a_minute_after_its_last_change() {
         let table: TableName = "shop.orders".parse().unwrap();
         // One scan every 30 seconds. `-` is a missing table, and `?` a locked one.

@@ -2,11 +2,12 @@
 //! has changed or that are known to differ. A recheck clears a difference after a repair or restore, and stores the result
 //! on members that missed it.
 //!
-//! Every agent runs this thread, but only the first Synced member starts checks.
+//! Every agent runs this thread, but only the first Synced member starts checks. A full check needs all members, so it
+//! always runs on the same one, which keeps its checkpoint.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use chrono::DateTime;
@@ -21,7 +22,10 @@ use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::server_process::{ProcessId, ServerProcess};
 
 use crate::altered_tables::AlteredTables;
-use crate::data_check::{CheckOptions, CheckReport, TableName, TableOutcome, run_data_check, tables_with_differences};
+use crate::data_check::{
+    CheckOptions, CheckReport, CheckTrigger, Checkpoint, Progress, TableName, TableOutcome, run_data_check,
+    tables_with_differences,
+};
 use crate::definitions::DefinitionMonitor;
 use crate::store::ConsistencyStore;
 
@@ -29,9 +33,16 @@ use crate::store::ConsistencyStore;
 const FILE_NAME: &str = "data-check-schedule.json";
 /// File in the state directory that holds [`AlteredTables::pending`].
 const ALTERED_FILE_NAME: &str = "altered-tables.json";
+/// File in the state directory that holds the [`Checkpoint`] of the scheduled check, with the `covered_until` of its
+/// start. Any complete check thus makes it obsolete.
+const CHECKPOINT_FILE_NAME: &str = "data-check-checkpoint.json";
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 const TICK_INTERVAL: Duration = Duration::from_secs(2);
-/// Delay before the first retry of a scheduled check. Each further failure multiplies the delay by [`RETRY_FACTOR`].
-const FIRST_RETRY_DELAY_MS: u64 = 3_600_000;
+/// Delay before an interrupted check resumes.
+const RESUME_DELAY_MS: u64 = 10_000;
+/// Delay before a check that left tables incomplete starts again.
+const REPEAT_DELAY_MS: u64 = 3_600_000;
+/// Each further failure multiplies the delay by this factor.
 const RETRY_FACTOR: u64 = 4;
 const MIN_RECHECK_INTERVAL_MS: u64 = 120_000;
 /// The pause between rechecks is at least this many times the duration of the last one.
@@ -67,6 +78,7 @@ struct ScheduleInputs {
     scheduled_at: Option<Timestamp>,
     /// The Synced members of the primary component, in the order of the configuration.
     synced_members: Vec<SyncedMember>,
+    member_count: usize,
     in_maintenance: bool,
     suspect_tables: Vec<TableName>,
 }
@@ -84,7 +96,7 @@ struct ScheduleState {
 struct FailedCheck {
     scheduled_at: Timestamp,
     finished_at: Timestamp,
-    earlier_failures: u32,
+    retry_delay_ms: u64,
 }
 
 #[derive(Debug)]
@@ -108,11 +120,13 @@ fn choose_check(instance: &str, inputs: &ScheduleInputs, state: &ScheduleState) 
     }
     let awaits_retry = |scheduled_at: Timestamp| {
         state.last_failure.is_some_and(|failure| {
-            let delay = FIRST_RETRY_DELAY_MS.saturating_mul(RETRY_FACTOR.saturating_pow(failure.earlier_failures));
-            failure.scheduled_at == scheduled_at && inputs.now.millis_since(failure.finished_at) < delay
+            failure.scheduled_at == scheduled_at
+                && inputs.now.millis_since(failure.finished_at) < failure.retry_delay_ms
         })
     };
-    if let Some(scheduled_at) = inputs.scheduled_at.filter(|at| *at > state.covered_until && !awaits_retry(*at)) {
+    if let Some(scheduled_at) = inputs.scheduled_at.filter(|at| *at > state.covered_until && !awaits_retry(*at))
+        && inputs.synced_members.len() == inputs.member_count
+    {
         return Some(DueCheck::Scheduled(scheduled_at));
     }
     let is_recheck_due = state.last_recheck.as_ref().is_none_or(|last| {
@@ -138,11 +152,9 @@ pub fn spawn_scheduler(
 ) -> Result<()> {
     let (schedule, rows_per_second) = (parse_schedule(config)?, NonZeroU64::new(config.rows_per_second));
     std::thread::Builder::new().name("data-check".into()).spawn(move || {
-        let content = std::fs::read(member.paths.state_dir.join(FILE_NAME)).unwrap_or_default();
-        let persisted: Option<Timestamp> = serde_json::from_slice(&content).ok();
+        let persisted: Option<Timestamp> = load(&member, FILE_NAME);
         let state = ScheduleState { covered_until: Timestamp(0), last_failure: None, last_recheck: None };
-        let content = std::fs::read(member.paths.state_dir.join(ALTERED_FILE_NAME)).unwrap_or_default();
-        let altered = AlteredTables::resume(serde_json::from_slice(&content).unwrap_or_default());
+        let altered = AlteredTables::resume(load(&member, ALTERED_FILE_NAME).unwrap_or_default());
         let mut pending = altered.pending();
         let mut scheduler = Scheduler { member, schedule, rows_per_second, store, state, altered };
         scheduler.advance_covered_until(persisted.unwrap_or_else(clock::now));
@@ -159,6 +171,11 @@ pub fn spawn_scheduler(
         }
     })?;
     Ok(())
+}
+
+/// Reads a file of the scheduler. Losing one only repeats or postpones a check.
+fn load<T: serde::de::DeserializeOwned>(member: &MemberConfig, file_name: &str) -> Option<T> {
+    serde_json::from_slice(&std::fs::read(member.paths.state_dir.join(file_name)).ok()?).ok()
 }
 
 struct Scheduler {
@@ -206,6 +223,7 @@ impl Scheduler {
             now,
             scheduled_at: self.schedule.as_ref().and_then(|schedule| previous_occurrence(schedule, now)),
             synced_members,
+            member_count: self.member.cluster.members.len(),
             in_maintenance: !ClusterMaintenance::from_observations(observations.iter().copied())
                 .active_scopes()
                 .is_empty(),
@@ -214,34 +232,55 @@ impl Scheduler {
     }
 
     fn run_scheduled_check(&mut self, scheduled_at: Timestamp) {
-        log::info("data_check.scheduled", &[("scheduled_at", &scheduled_at)]);
-        if self.run_check("schedule", CheckOptions::default()).is_some_and(|summary| covers_all_tables(&summary)) {
-            return self.advance_covered_until(clock::now());
-        }
+        let covered_until = self.state.covered_until;
+        let saved: Option<(Timestamp, Checkpoint)> = load(&self.member, CHECKPOINT_FILE_NAME);
+        let start = saved.filter(|(at, _)| *at == covered_until).map(|(_, checkpoint)| checkpoint).unwrap_or_default();
+        let from = start.table.as_ref().map_or("start".into(), ToString::to_string);
+        log::info("data_check.scheduled", &[("scheduled_at", &scheduled_at), ("from", &from)]);
+        let (mut reached, mut saved_at) = (start.clone(), Instant::now());
+        let options = CheckOptions { trigger: CheckTrigger::Schedule(start.clone()), ..CheckOptions::default() };
+        let report = self.run_check("schedule", options, &mut |progress| {
+            reached.clone_from(&progress.checkpoint);
+            if saved_at.elapsed() >= CHECKPOINT_INTERVAL {
+                self.persist(CHECKPOINT_FILE_NAME, &(covered_until, &reached));
+                saved_at = Instant::now();
+            }
+        });
+        self.persist(CHECKPOINT_FILE_NAME, &(covered_until, &reached));
         let previous = self.state.last_failure.filter(|failure| failure.scheduled_at == scheduled_at);
-        let earlier_failures = previous.map_or(0, |failure| failure.earlier_failures + 1);
-        self.state.last_failure = Some(FailedCheck { scheduled_at, finished_at: clock::now(), earlier_failures });
+        let backoff_ms = previous.map_or(0, |failure| failure.retry_delay_ms.saturating_mul(RETRY_FACTOR));
+        let retry_delay_ms = match report {
+            Some(report) if covers_all_tables(&report.summary) => return self.advance_covered_until(clock::now()),
+            Some(_) => backoff_ms.max(REPEAT_DELAY_MS),
+            None if reached != start => RESUME_DELAY_MS,
+            None => backoff_ms.clamp(RESUME_DELAY_MS, REPEAT_DELAY_MS),
+        };
+        self.state.last_failure = Some(FailedCheck { scheduled_at, finished_at: clock::now(), retry_delay_ms });
     }
 
     fn run_recheck(&mut self, inputs: ScheduleInputs) {
-        let options = CheckOptions { tables: inputs.suspect_tables, is_recheck: true, ..CheckOptions::default() };
-        self.run_check("recheck", options);
+        let options =
+            CheckOptions { tables: inputs.suspect_tables, trigger: CheckTrigger::Recheck, ..CheckOptions::default() };
+        let tables = self.run_check("recheck", options, &mut |_| {}).into_iter().flat_map(|report| report.tables);
+        for table in tables.filter(|table| !matches!(table.outcome, TableOutcome::Incomplete { .. })) {
+            self.altered.on_compared(&table.name);
+        }
         let finished_at = clock::now();
         let duration_ms = finished_at.millis_since(inputs.now);
         self.state.last_recheck = Some(Recheck { finished_at, duration_ms, synced_members: inputs.synced_members });
     }
 
     /// Runs a check and logs its result. Returns `None` if the check failed.
-    fn run_check(&mut self, trigger: &str, options: CheckOptions) -> Option<DataCheckSummary> {
+    fn run_check(
+        &self,
+        trigger: &str,
+        options: CheckOptions,
+        on_progress: &mut dyn FnMut(&Progress),
+    ) -> Option<CheckReport> {
         let options = CheckOptions { rows_per_second: self.rows_per_second, ..options };
-        let result =
-            run_data_check(&self.member, &options, &mut |_| {}).map(|CheckReport { summary, tables, .. }| {
-                let compared = tables.iter().filter(|table| !matches!(table.outcome, TableOutcome::Incomplete { .. }));
-                compared.for_each(|table| self.altered.on_compared(&table.name));
-                summary
-            });
+        let result = run_data_check(&self.member, &options, on_progress);
         match &result {
-            Ok(summary) => log::info(
+            Ok(CheckReport { summary, .. }) => log::info(
                 "data_check.finished",
                 &[
                     ("trigger", &trigger),
@@ -265,7 +304,7 @@ impl Scheduler {
 
     fn persist(&self, file_name: &str, value: &impl serde::Serialize) {
         let write =
-            || write_atomically(&self.member.paths.state_dir.join(file_name), &serde_json::to_vec(value)?, 0o640);
+            || write_atomically(&self.member.paths.state_dir.join(file_name), &serde_json::to_vec(value)?, 0o600);
         if let Err(e) = write() {
             log::warn("data_check.persist_failed", &[("reason", &format!("{e:#}"))]);
         }
@@ -291,6 +330,7 @@ mod tests {
             now: minutes_ago(0),
             scheduled_at: Some(minutes_ago(1000)),
             synced_members: members(&[0, 1, 2]),
+            member_count: 3,
             in_maintenance: false,
             suspect_tables: vec![TableName { database: "shop".into(), table: "orders".into() }],
         }
@@ -318,25 +358,28 @@ mod tests {
     }
 
     #[test]
-    fn missed_or_failed_check_is_retried_with_growing_delays() {
-        // Ages in minutes. A failure is (its scheduled time, its end, earlier failures).
+    fn scheduled_check_waits_for_all_members() {
+        let inputs = ScheduleInputs { synced_members: members(&[0, 1]), suspect_tables: vec![], ..inputs() };
+        assert_eq!(choose_check("mysql/0", &inputs, &state(2000)), None);
+    }
+
+    #[test]
+    fn missed_or_failed_check_is_retried_after_its_delay() {
+        // Ages in minutes. A failure is (its scheduled time, its end, its retry delay).
         for (scheduled, covered, failure, expected) in [
             (Some(1000), 2000, None, true),
             (Some(1000), 999, None, false),
             (None, 2000, None, false),
-            (Some(1000), 2000, Some((1000, 59, 0)), false),
-            (Some(1000), 2000, Some((1000, 60, 0)), true),
-            (Some(1000), 2000, Some((1000, 239, 1)), false),
-            (Some(1000), 2000, Some((1000, 240, 1)), true),
-            (Some(1000), 2000, Some((1000, 900, 99)), false),
-            (Some(1), 2000, Some((1000, 2, 3)), true),
+            (Some(1000), 2000, Some((1000, 59, 60)), false),
+            (Some(1000), 2000, Some((1000, 60, 60)), true),
+            (Some(1), 2000, Some((1000, 2, 60)), true),
         ] {
             let inputs =
                 ScheduleInputs { scheduled_at: scheduled.map(minutes_ago), suspect_tables: vec![], ..inputs() };
-            let last_failure = failure.map(|(scheduled, finished, earlier_failures)| FailedCheck {
+            let last_failure = failure.map(|(scheduled, finished, delay)| FailedCheck {
                 scheduled_at: minutes_ago(scheduled),
                 finished_at: minutes_ago(finished),
-                earlier_failures,
+                retry_delay_ms: delay * 60_000,
             });
             let state = ScheduleState { last_failure, ..state(covered) };
             let expected = inputs.scheduled_at.filter(|_| expected).map(DueCheck::Scheduled);

@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use consistency::data_check::{
-    CheckOptions, CheckReport, CheckResult, DEFAULT_ROWS_PER_SECOND, Progress, TableName, TableOutcome, TableReport,
-    run_data_check,
+    CheckOptions, CheckReport, CheckResult, CheckTrigger, DEFAULT_ROWS_PER_SECOND, Progress, TableName, TableOutcome,
+    TableReport, run_data_check,
 };
 use host::config::MemberConfig;
 use host::print_line;
@@ -49,7 +49,7 @@ impl CheckDataArgs {
             databases: self.databases,
             tables: self.tables,
             rows_per_second: NonZeroU64::new(self.rows_per_second),
-            is_recheck: false,
+            trigger: CheckTrigger::Operator,
         };
         let interval = Duration::from_secs(if stderr().is_terminal() { 2 } else { 30 });
         let mut next_line_at = Duration::from_secs(2);
@@ -80,7 +80,7 @@ fn render_progress(progress: &Progress) -> String {
         Some(secs @ 1..) => format!(", about {} left", format_approx_duration(secs)),
         _ => String::new(),
     };
-    let table = progress.table.as_ref().map(ToString::to_string).unwrap_or_default();
+    let table = progress.checkpoint.table.as_ref().map(ToString::to_string).unwrap_or_default();
     format!("{finished_tables}/{total_tables} tables, {checked_rows} rows, {rate} rows/s{outlook}: {table}")
 }
 

@@ -1,6 +1,8 @@
 //! The messages between the coordinator of a data check and the agents. Requests name tables and key values. They never
 //! contain SQL.
 
+use std::time::Duration;
+
 use galera::uuid::Uuid;
 use protocol::types::consistency::{DataCheckSummary, Difference};
 use serde::{Deserialize, Serialize};
@@ -101,6 +103,8 @@ pub struct ReadResponse {
     pub boundary: Option<Key>,
     pub buckets: Vec<(u64, Checksum)>,
     pub row_hashes: Vec<(Key, u64)>,
+    /// The time of a chunk's query alone, without connecting and waiting for the appliers.
+    pub query_time: Duration,
     pub scanned_rows: u64,
     pub is_scan_finished: bool,
 }

@@ -11,7 +11,7 @@ use super::TableName;
 use super::api::{Checksum, ChunkQuery, Key, KeyRange, MAX_LISTED_ROWS, Read, ReadResponse, TableDescription};
 use super::confirmation::{ConfirmationVerdict, STABLE_ROUNDS, Suspect, all_equal, group_members, relative_to_first};
 use super::pacing::{FIRST_CHUNK_ROWS, limit_chunk_rows, next_chunk_rows};
-use super::report::TableOutcome;
+use super::report::{IdenticalPrefix, TableOutcome};
 use super::session::{CheckSession, Participants, sleep_with_jitter};
 
 /// Number of differing rows at which the comparison of a table stops.
@@ -150,7 +150,13 @@ impl Target<'_> {
         let mut findings = Findings::default();
         let (mut guide, mut has_failed) = (0, false);
         let mut chunk_rows = limit_chunk_rows(FIRST_CHUNK_ROWS, session.rows_per_second);
-        let mut range = self.next_range(&session.participants, guide, None, chunk_rows)?;
+        let layout_digest = &self.description.layout_digest;
+        let prefix = session.progress.checkpoint.identical_prefix.clone();
+        let prefix = prefix.filter(|prefix| prefix.layout_digest == *layout_digest);
+        let rows_before = session.progress.checked_rows;
+        session.progress.checked_rows += prefix.as_ref().map_or(0, |prefix| prefix.rows);
+        let mut range =
+            self.next_range(&session.participants, guide, prefix.map(|prefix| prefix.last_key), chunk_rows)?;
         loop {
             let (participants, started_at) = (&session.participants, Instant::now());
             let read = self.chunk_read(ChunkQuery::Checksum { range: range.clone() });
@@ -170,11 +176,17 @@ impl Target<'_> {
             has_failed = false;
             let responses: Vec<ReadResponse> = results.into_iter().collect::<Result<_>>()?;
             let rows = responses.iter().flat_map(|r| &r.buckets).map(|(_, checksum)| checksum.rows).max().unwrap_or(0);
-            chunk_rows = next_chunk_rows(rows.max(1), started_at.elapsed(), session.rows_per_second);
+            let query_time = responses.iter().map(|response| response.query_time).max().unwrap_or_default();
+            chunk_rows = next_chunk_rows(rows.max(1), started_at.elapsed(), query_time, session.rows_per_second);
             if !mismatching_buckets(responses.clone()).is_empty() {
                 self.find_differing_rows(participants, &range, &mut findings)?;
             }
             session.progress.checked_rows += rows;
+            // Findings are stored only at the end of the table, so a resumed check must meet them again.
+            if let Some(last_key) = range.up_to.filter(|_| findings.confirmed.is_empty() && !findings.is_unsettled) {
+                let (layout_digest, rows) = (layout_digest.clone(), session.progress.checked_rows - rows_before);
+                session.progress.checkpoint.identical_prefix = Some(IdenticalPrefix { layout_digest, last_key, rows });
+            }
             session.throttle(rows, &responses);
             match next {
                 Some(next) if findings.confirmed.len() < MAX_DIFFERING_ROWS => range = next?,

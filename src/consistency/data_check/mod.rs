@@ -33,7 +33,8 @@ use self::api::{ListedTable, Read, TableComparison};
 pub use self::apply_result::{apply_result, tables_with_differences};
 use self::compare::compare_table;
 pub use self::reader::run_read;
-pub use self::report::{CheckReport, CheckResult, MemberFailure, Progress, TableOutcome, TableReport};
+use self::report::CheckTotals;
+pub use self::report::{CheckReport, CheckResult, Checkpoint, MemberFailure, Progress, TableOutcome, TableReport};
 use self::session::CheckSession;
 pub use self::table_name::TableName;
 
@@ -52,12 +53,28 @@ pub struct CheckOptions {
     pub tables: Vec<TableName>,
     /// The rate limit for reading rows; `None` means unlimited.
     pub rows_per_second: Option<NonZeroU64>,
-    /// Whether this is a recheck of tables that are known to differ. A recheck leaves `last_data_check` unchanged, and
-    /// accepts tables that no longer exist.
-    pub is_recheck: bool,
+    pub trigger: CheckTrigger,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum CheckTrigger {
+    #[default]
+    Operator,
+    /// The scheduled check, which starts at this checkpoint, and fails as soon as any member cannot be read.
+    Schedule(Checkpoint),
+    /// A recheck of tables that were altered or are known to differ. It leaves `last_data_check` unchanged, and accepts
+    /// tables that no longer exist.
+    Recheck,
 }
 
 impl CheckOptions {
+    fn checkpoint(&self) -> Option<&Checkpoint> {
+        match &self.trigger {
+            CheckTrigger::Schedule(checkpoint) => Some(checkpoint),
+            CheckTrigger::Operator | CheckTrigger::Recheck => None,
+        }
+    }
+
     fn includes(&self, name: &TableName) -> bool {
         let is_unlimited = self.databases.is_empty() && self.tables.is_empty();
         is_unlimited || self.databases.contains(&name.database) || self.tables.contains(name)
@@ -89,7 +106,7 @@ pub fn run_data_check(
     options: &CheckOptions,
     on_progress: &mut dyn FnMut(&Progress),
 ) -> Result<CheckReport> {
-    let mut session = CheckSession::new(config, options.rows_per_second, on_progress);
+    let mut session = CheckSession::new(config, options, on_progress);
     session.exclude_unavailable_members()?;
     let (mut listed, known_differences) = list_tables(&session, options)?;
     let known_tables: BTreeSet<_> =
@@ -99,24 +116,35 @@ pub fn run_data_check(
         let unlisted = ListedTable { name: name.clone(), engine: String::new(), estimated_rows: 0 };
         listed.entry(name.clone()).or_insert(unlisted);
     }
-    if !options.is_recheck {
+    if options.trigger != CheckTrigger::Recheck {
         options.ensure_scope_exists(&listed)?;
     }
 
+    listed.retain(|name, _| Some(name) >= session.progress.checkpoint.table.as_ref());
     session.progress.total_tables = listed.len();
     let mut remaining_rows: u64 = listed.values().map(|table| table.estimated_rows).sum();
     let mut tables = Vec::new();
     for table in listed.into_values() {
         session.progress.estimated_rows = session.progress.checked_rows + remaining_rows;
         remaining_rows -= table.estimated_rows;
+        let checkpoint = &mut session.progress.checkpoint;
+        let is_resumed = checkpoint.table.replace(table.name.clone()).as_ref() == Some(&table.name);
+        // Only a comparison of all rows may clear a known difference.
+        if !is_resumed || known_tables.contains(&table.name) {
+            checkpoint.identical_prefix = None;
+        }
         let report = check_table(&mut session, table);
-        tables.push(store_table_result(&mut session, report, &known_tables));
+        session.ensure_not_interrupted()?;
+        let report = store_table_result(&mut session, report, &known_tables);
+        session.progress.checkpoint.totals.add(&report);
+        tables.push(report);
         session.progress.finished_tables += 1;
     }
+    let totals = std::mem::take(&mut session.progress.checkpoint).totals;
     session.report_progress();
 
-    let summary = summarize(&tables, options, session.progress.elapsed);
-    if !options.is_recheck {
+    let summary = summarize(totals, options, session.progress.elapsed);
+    if options.trigger != CheckTrigger::Recheck {
         session.store(None, Some(summary.clone()));
     }
     Ok(CheckReport {
@@ -159,13 +187,13 @@ fn check_table(session: &mut CheckSession, table: ListedTable) -> TableReport {
         let reason = "fewer than two members can be read".to_owned();
         return TableReport { name, rows: 0, outcome: TableOutcome::Incomplete { reason } };
     }
-    session.progress.table = Some(name.clone());
     let rows_before = session.progress.checked_rows;
     let result = compare_table(session, &name).or_else(|_| {
         std::thread::sleep(RETRY_DELAY);
         session.progress.checked_rows = rows_before;
         session.exclude_unavailable_members()?;
-        compare_table(session, &name)
+        // A member that was only beginning to stop may have passed the first probe.
+        compare_table(session, &name).or_else(|error| session.exclude_unavailable_members().and(Err(error)))
     });
     let outcome = result.unwrap_or_else(|error| TableOutcome::Incomplete { reason: format!("{error:#}") });
     TableReport { name, rows: session.progress.checked_rows - rows_before, outcome }
@@ -193,18 +221,15 @@ fn store_table_result(session: &mut CheckSession, report: TableReport, known: &B
     TableReport { outcome: TableOutcome::Incomplete { reason }, ..report }
 }
 
-fn summarize(tables: &[TableReport], options: &CheckOptions, elapsed: Duration) -> DataCheckSummary {
-    let count =
-        |matches: fn(&TableOutcome) -> bool| tables.iter().filter(|table| matches(&table.outcome)).count() as u64;
+fn summarize(totals: CheckTotals, options: &CheckOptions, elapsed: Duration) -> DataCheckSummary {
+    let CheckTotals { checked_tables, checked_rows, differing_tables, incomplete_tables } = totals;
     DataCheckSummary {
         finished_at: host::clock::now(),
         duration_secs: elapsed.as_secs(),
         scope: options.describe_scope(),
-        checked_tables: count(|o| !matches!(o, TableOutcome::Skipped { .. } | TableOutcome::Dropped)),
-        checked_rows: tables.iter().map(|table| table.rows).sum(),
-        differing_tables: count(|o| {
-            matches!(o, TableOutcome::RowsDiffer { .. } | TableOutcome::DefinitionDiffers { .. })
-        }),
-        incomplete_tables: count(|o| matches!(o, TableOutcome::Incomplete { .. })),
+        checked_tables,
+        checked_rows,
+        differing_tables,
+        incomplete_tables,
     }
 }

@@ -7,12 +7,21 @@ use std::time::Duration;
 pub(super) const FIRST_CHUNK_ROWS: u64 = 200;
 const MAX_CHUNK_ROWS: u64 = 200_000;
 const TARGET_CHUNK_TIME: Duration = Duration::from_millis(100);
+/// Well below the timeout of a chunk's query.
+const MAX_CHUNK_TIME: Duration = Duration::from_secs(1);
 
-/// Returns the size of the next chunk, given that the last one took `elapsed` for `rows` rows.
-pub(super) fn next_chunk_rows(rows: u64, elapsed: Duration, rows_per_second: Option<NonZeroU64>) -> u64 {
-    let in_target_time = (rows as f64 * TARGET_CHUNK_TIME.as_secs_f64() / elapsed.as_secs_f64()) as u64;
-    // A slow network makes every request miss the target, and smaller chunks would not help.
-    let floor = if elapsed < Duration::from_secs(1) { rows.saturating_mul(2).min(1000) } else { 1 };
+/// Returns the size of the next chunk. The last one had `rows` rows and took `elapsed`, of which the slowest member's
+/// query took `query_time`. The rest is the same for every size, so more of it makes the chunks larger.
+pub(super) fn next_chunk_rows(
+    rows: u64,
+    elapsed: Duration,
+    query_time: Duration,
+    rows_per_second: Option<NonZeroU64>,
+) -> u64 {
+    let target = elapsed.saturating_sub(query_time).clamp(TARGET_CHUNK_TIME, MAX_CHUNK_TIME);
+    let in_target_time = (rows as f64 * target.div_duration_f64(query_time)) as u64;
+    // On a busy server, even the smallest query can miss the target.
+    let floor = if query_time < MAX_CHUNK_TIME { rows.saturating_mul(2).min(1000) } else { 1 };
     limit_chunk_rows(in_target_time.min(rows.saturating_mul(8)).max(floor), rows_per_second)
 }
 
@@ -34,19 +43,22 @@ mod tests {
     #[test]
     fn chunks_approach_the_target_time_within_their_limits() {
         let cases = [
-            (10_000, 200, 0, 5000),
-            (200, 0, 0, 1600),
-            (150_000, 10, 0, 200_000),
-            (1000, 300, 0, 1000),
-            (200, 4000, 0, 5),
-            (10_000, 10, 50_000, 10_000),
-            (200, 10, 1, 1),
+            (10_000, 200, 0, 0, 5000),
+            (200, 0, 0, 0, 1600),
+            (150_000, 10, 0, 0, 200_000),
+            (1000, 300, 0, 0, 1000),
+            (200, 4000, 0, 0, 5),
+            (200, 10, 4000, 0, 1600),
+            (10_000, 250, 4000, 0, 40_000),
+            (10_000, 10, 0, 50_000, 10_000),
+            (200, 10, 0, 1, 1),
         ];
-        for (rows, ms, rate, expected) in cases {
+        for (rows, query_ms, overhead_ms, rate, expected) in cases {
+            let [elapsed, query_time] = [query_ms + overhead_ms, query_ms].map(Duration::from_millis);
             assert_eq!(
-                next_chunk_rows(rows, Duration::from_millis(ms), NonZeroU64::new(rate)),
+                next_chunk_rows(rows, elapsed, query_time, NonZeroU64::new(rate)),
                 expected,
-                "{rows} {ms}"
+                "{rows} {elapsed:?}"
             );
         }
     }

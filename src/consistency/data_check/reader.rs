@@ -1,7 +1,7 @@
 //! The agent's side of a data check: runs the requested reads on the local server.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use host::config::MariaDbConfig;
@@ -54,7 +54,9 @@ fn run_read_with_raw_errors(server: &MariaDbConfig, store: &ConsistencyStore, re
         }
         Read::Chunk { table, layout_digest, query } => {
             let layout = open_table(&mut connection, table, layout_digest)?;
-            parse_chunk_rows(query, connection.query(layout.chunk_statement(query)?)?)?
+            let started_at = Instant::now();
+            let rows = connection.query(layout.chunk_statement(query)?)?;
+            ReadResponse { query_time: started_at.elapsed(), ..parse_chunk_rows(query, rows)? }
         }
         Read::Scan { table, layout_digest, scan_id, is_first, up_to_rows } => {
             if *is_first {

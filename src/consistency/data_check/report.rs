@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use protocol::types::consistency::{DataCheckSummary, Difference};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::TableName;
 use super::api::{Key, KeyType};
@@ -13,7 +13,7 @@ const MAX_SAMPLE_KEYS: usize = 10;
 /// How far a running check has come.
 #[derive(Debug, Clone, Default)]
 pub struct Progress {
-    pub table: Option<TableName>,
+    pub checkpoint: Checkpoint,
     pub finished_tables: usize,
     pub total_tables: usize,
     pub checked_rows: u64,
@@ -22,6 +22,46 @@ pub struct Progress {
     pub elapsed: Duration,
     /// Whether the check is waiting for a member that lags.
     pub is_paused: bool,
+}
+
+/// The point from which an interrupted check can continue. Tables are compared in the order of their names.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoint {
+    /// The table that is being compared; `None` before the first.
+    pub table: Option<TableName>,
+    pub(super) identical_prefix: Option<IdenticalPrefix>,
+    /// The totals of the tables before `table`.
+    pub(super) totals: CheckTotals,
+}
+
+/// The first rows of a table, which are the same on all members.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct IdenticalPrefix {
+    pub layout_digest: String,
+    /// May be a secret, such as a session token.
+    pub last_key: Key,
+    pub rows: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct CheckTotals {
+    pub checked_tables: u64,
+    pub checked_rows: u64,
+    pub differing_tables: u64,
+    pub incomplete_tables: u64,
+}
+
+impl CheckTotals {
+    pub fn add(&mut self, table: &TableReport) {
+        match table.outcome {
+            TableOutcome::Skipped { .. } | TableOutcome::Dropped => return,
+            TableOutcome::Identical => {}
+            TableOutcome::RowsDiffer { .. } | TableOutcome::DefinitionDiffers { .. } => self.differing_tables += 1,
+            TableOutcome::Incomplete { .. } => self.incomplete_tables += 1,
+        }
+        self.checked_tables += 1;
+        self.checked_rows += table.rows;
+    }
 }
 
 #[derive(Debug, Clone, Serialize)]

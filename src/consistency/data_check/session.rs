@@ -12,6 +12,7 @@ use host::random::random_uuid;
 use protocol::types::cluster_topology::Member;
 use protocol::types::consistency::DataCheckSummary;
 
+use super::CheckOptions;
 use super::api::{READ_ROUTE, RESULT_ROUTE, Read, ReadBody, ReadResponse, ResultBody, TableComparison};
 use super::pacing::pause_after;
 use super::report::{MemberFailure, Progress};
@@ -63,6 +64,7 @@ pub(super) struct CheckSession<'a> {
     pub store_failures: Vec<MemberFailure>,
     pub rows_per_second: Option<NonZeroU64>,
     pub progress: Progress,
+    needs_all_members: bool,
     on_progress: &'a mut dyn FnMut(&Progress),
     started_at: Instant,
     throttled_at: Instant,
@@ -71,7 +73,7 @@ pub(super) struct CheckSession<'a> {
 impl<'a> CheckSession<'a> {
     pub fn new(
         config: &MemberConfig,
-        rows_per_second: Option<NonZeroU64>,
+        options: &CheckOptions,
         on_progress: &'a mut dyn FnMut(&Progress),
     ) -> CheckSession<'a> {
         CheckSession {
@@ -81,8 +83,9 @@ impl<'a> CheckSession<'a> {
             },
             absent_members: Vec::new(),
             store_failures: Vec::new(),
-            rows_per_second,
-            progress: Progress::default(),
+            rows_per_second: options.rows_per_second,
+            progress: Progress { checkpoint: options.checkpoint().cloned().unwrap_or_default(), ..Progress::default() },
+            needs_all_members: options.checkpoint().is_some(),
             on_progress,
             started_at: Instant::now(),
             throttled_at: Instant::now(),
@@ -107,7 +110,15 @@ impl<'a> CheckSession<'a> {
             "fewer than two members can be read ({}); run `galera-ctl status`",
             reasons.join("; ")
         );
-        Ok(())
+        self.ensure_not_interrupted()
+    }
+
+    /// Fails if a scheduled check has lost a member. It continues from its checkpoint once the member is back.
+    pub fn ensure_not_interrupted(&self) -> Result<()> {
+        match self.absent_members.first() {
+            Some(absent) if self.needs_all_members => Err(anyhow!("{}; the check will resume", absent.reason)),
+            _ => Ok(()),
+        }
     }
 
     pub fn report_progress(&mut self) {

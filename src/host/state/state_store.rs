@@ -210,6 +210,21 @@ mod tests {
         assert!(temp.path().join("member-state.json.corrupt").exists(), "the corrupt file is preserved");
     }
 
+    #[test]
+    fn state_file_exists_throughout_the_replacement_of_a_corrupt_one() {
+        let (temp, store) = temp_store();
+        let path = temp.path().join(STATE_FILE);
+        for _ in 0..20 {
+            std::fs::write(&path, "torn").unwrap();
+            std::thread::scope(|scope| {
+                let saving = scope.spawn(|| store.save_member_state(&MemberState::default()).unwrap());
+                while !saving.is_finished() {
+                    assert!(path.exists(), "after a crash at this point, the member would look new");
+                }
+            });
+        }
+    }
+
     // Covers: H1
     #[test]
     fn maintenance_persists_and_corrupt_file_counts_as_on() {

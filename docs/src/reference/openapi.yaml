@@ -135,8 +135,8 @@ paths:
                     required: [free_bytes, total_bytes, disk_usage, free_inodes, write_latency_ms, datadir_write_error, datadir_write_error_secs, tmpdir_write_error, tmpdir_write_error_secs, logdir_write_error, ephemeral_free_bytes, swapped_bytes, clock_unix_secs, load_average]
                   capacity:
                     type: object
-                    description: The durability setting, the gcache size and the write rate
-                    required: [flushes_log_at_commit, gcache_bytes, write_rate]
+                    description: The durability setting, the sizes and the write load
+                    required: [flushes_log_at_commit, gcache_bytes, sizes, write_rate, throttled_percent]
                   journal_stats:
                     type: object
                     description: Statistics and recent events from the member's journal

@@ -1,6 +1,11 @@
 //! Server counters and settings from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use protocol::types::capacity::ServerSizes;
+
+use super::flow_control::FlowControlSample;
 
 /// The status variables to query for metrics and dashboards.
 pub const STATUS_NAMES: &[&str] = &[
@@ -32,6 +37,7 @@ pub const STATUS_NAMES: &[&str] = &[
     "wsrep_local_recv_queue",
     "wsrep_local_send_queue",
     "wsrep_flow_control_sent",
+    "wsrep_flow_control_paused_ns",
     "wsrep_local_cert_failures",
     "wsrep_local_bf_aborts",
     "wsrep_received_bytes",
@@ -42,6 +48,8 @@ pub const VARIABLE_NAMES: &[&str] = &[
     "max_connections",
     "innodb_buffer_pool_size",
     "innodb_log_file_size",
+    "table_open_cache",
+    "table_definition_cache",
     "innodb_flush_log_at_trx_commit",
     "wsrep_provider_options",
 ];
@@ -67,6 +75,21 @@ impl GlobalStatus {
     /// Returns the bytes of write-sets sent and received since the server started. The gcache stores both kinds.
     pub fn total_write_set_bytes(&self) -> Option<u64> {
         self.get_u64("wsrep_replicated_bytes")?.checked_add(self.get_u64("wsrep_received_bytes")?)
+    }
+
+    pub fn sizes(&self) -> Option<ServerSizes> {
+        Some(ServerSizes {
+            buffer_pool_bytes: self.get_u64("innodb_buffer_pool_size")?,
+            redo_log_bytes: self.get_u64("innodb_log_file_size")?,
+            max_connections: self.get_u64("max_connections")?,
+            table_open_cache: self.get_u64("table_open_cache")?,
+            table_definition_cache: self.get_u64("table_definition_cache")?,
+        })
+    }
+
+    pub(super) fn flow_control(&self, at: Instant) -> Option<FlowControlSample> {
+        let paused = Duration::from_nanos(self.get_u64("wsrep_flow_control_paused_ns")?);
+        Some(FlowControlSample { at, requests: self.get_u64("wsrep_flow_control_sent")?, paused })
     }
 
     /// Returns `gcache.size` in bytes. Galera reports the option as configured, including any unit suffix.

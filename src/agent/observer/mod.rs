@@ -4,6 +4,7 @@
 pub mod detected_events;
 pub(crate) mod disk_probe;
 mod disk_usage_monitor;
+pub mod flow_control;
 pub mod global_status;
 mod journal_monitor;
 pub mod journal_stats;
@@ -12,7 +13,7 @@ mod port_probe;
 mod status_monitor;
 mod supervisor_poller;
 pub mod table_monitor;
-pub mod write_rate;
+mod write_rate;
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

@@ -8,6 +8,7 @@ use host::sql::{SqlProberWithFallbackConnection, query_name_value_pairs};
 use mysql::Conn;
 use protocol::types::capacity::Capacity;
 
+use super::flow_control::FlowControlMeter;
 use super::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
 use super::write_rate::WriteRateMeter;
 
@@ -24,6 +25,7 @@ pub struct StatusMonitor {
     capacity: Capacity,
     global_status: Arc<GlobalStatus>,
     write_rate_meter: WriteRateMeter,
+    flow_control_meter: FlowControlMeter,
     last_queried_at: Option<Instant>,
     last_response_at: Option<Instant>,
 }
@@ -38,8 +40,7 @@ impl StatusMonitor {
         observation_elapsed: Duration,
     ) -> Capacity {
         if self.last_response_at.take_if(|at| at.elapsed() >= STALE_AFTER).is_some() {
-            (self.capacity.flushes_log_at_commit, self.capacity.write_rate, self.global_status) =
-                (None, None, Arc::default());
+            (self.capacity, self.global_status) = Default::default();
         }
         if observation_elapsed < SLOW_OBSERVATION_THRESHOLD
             && restart_timer_if_due(&mut self.last_queried_at, QUERY_INTERVAL)
@@ -50,6 +51,9 @@ impl StatusMonitor {
             self.capacity.write_rate = status
                 .total_write_set_bytes()
                 .and_then(|count| self.write_rate_meter.record_sample(Instant::now(), count));
+            self.capacity.sizes = status.sizes();
+            self.capacity.throttled_percent =
+                status.flow_control(Instant::now()).map_or(0, |sample| self.flow_control_meter.record_sample(sample));
             self.global_status = Arc::new(status);
             self.last_response_at = Some(Instant::now());
         }

@@ -193,6 +193,8 @@ pub enum WarningCode {
     QuorumInOneAz,
     /// The gcache holds less than 30 minutes of writes, or less than a recent member outage lasted.
     IstWindowShort,
+    /// A member applies writes more slowly than clients send them.
+    ApplierTooSlow,
     /// The clocks of two members differ by 30 seconds or more.
     ClockSkew,
     /// At least 256 MiB of a member's `mariadbd` is swapped out.

@@ -35,6 +35,7 @@ pub(super) fn risk_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
                 .map(ClusterWarning::TablesWithoutPrimaryKey),
             check_quorum_in_one_az(snapshot),
             check_ist_window(snapshot).or_else(|| check_ist_window_against_downtime(snapshot)),
+            check_appliers(snapshot),
             check_clock_skew(snapshot),
         ]);
     }
@@ -79,6 +80,12 @@ fn check_ist_window_against_downtime(snapshot: &ClusterSnapshot) -> Option<Clust
     };
     let window_secs = snapshot.observations.iter().filter_map(steady).min()?;
     (window_secs < downtime_secs).then_some(ClusterWarning::IstWindowShortForDowntime { window_secs, downtime_secs })
+}
+
+fn check_appliers(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
+    const THROTTLED_WARNING_PERCENT: u8 = 10;
+    let (percent, name) = snapshot.observations.iter().map(|o| (o.capacity.throttled_percent, &o.member.name)).max()?;
+    (percent >= THROTTLED_WARNING_PERCENT).then(|| ClusterWarning::ApplierTooSlow(name.clone(), percent))
 }
 
 fn check_swap(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {

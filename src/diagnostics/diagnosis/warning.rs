@@ -56,6 +56,8 @@ pub enum ClusterWarning {
         window_secs: u64,
         downtime_secs: u64,
     },
+    /// The member that throttles the cluster most, and the percentage of the time for which it does.
+    ApplierTooSlow(String, u8),
     /// Members whose `mariadbd` is partly swapped out, each with the swapped size in bytes.
     ServerInSwap(Vec<(String, u64)>),
     OutOfMemory(Vec<String>),
@@ -181,6 +183,7 @@ impl ClusterWarning {
             ClusterWarning::TablesNotInnoDb(_) => WarningCode::TablesNotInnoDb,
             ClusterWarning::TablesWithoutPrimaryKey(_) => WarningCode::TablesWithoutPrimaryKey,
             ClusterWarning::QuorumInOneAz { .. } => WarningCode::QuorumInOneAz,
+            ClusterWarning::ApplierTooSlow(..) => WarningCode::ApplierTooSlow,
             ClusterWarning::IstWindowShort(_) | ClusterWarning::IstWindowShortForDowntime { .. } => {
                 WarningCode::IstWindowShort
             }
@@ -291,6 +294,11 @@ impl fmt::Display for ClusterWarning {
                      zone fails"
                 )
             }
+            ClusterWarning::ApplierTooSlow(member, percent) => write!(
+                f,
+                "writes waited for the appliers of {member} for {percent}% of the last two minutes. If this lasts, \
+                 raise applier_threads"
+            ),
             ClusterWarning::IstWindowShort(seconds) => write!(
                 f,
                 "the gcache holds about {} of writes. A member that is down for longer needs an SST",

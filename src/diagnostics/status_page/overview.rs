@@ -7,7 +7,7 @@ use std::time::Duration;
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
 use protocol::backup_status::recovery_window::RecoveryWindow;
-use protocol::format::{capitalize_sentence, format_names};
+use protocol::format::{capitalize_sentence, format_bytes, format_names, group_by_key};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::switchover::current_writer;
 use protocol::shell_commands::BOOTSTRAP_COMMAND;
@@ -68,6 +68,8 @@ pub struct ClusterOverview {
     /// A warning about what the operator must not do in this state; `None` if healthy.
     pub caution: Option<String>,
     pub warnings: Vec<WarningRow>,
+    /// The sizes in effect, in one sentence for each group of running members with the same sizes.
+    pub sizes: Vec<String>,
     /// The TLS certificate that expires first, unless a warning already names it. Lets an operator confirm that a
     /// renewed certificate was deployed.
     pub next_certificate_expiry: Option<String>,
@@ -124,6 +126,7 @@ impl ClusterOverview {
             dry_run: dry_run_pointer(page),
             caution: is_incident.then(|| format!("{}.", advice.caution_text())),
             warnings: warnings.collect(),
+            sizes: describe_sizes(peers),
             next_certificate_expiry: next_certificate_expiry(page),
             unconfirmed: diagnosis.needs_second_poll,
             runbook: is_incident.then(|| runbook_path(diagnosis)),
@@ -407,6 +410,25 @@ fn dry_run_pointer(page: &StatusPage) -> Option<NextStep> {
         text: format!("{condition}, see what a forced bootstrap would lose"),
         command: Some(format!("{BOOTSTRAP_COMMAND} --dry-run")),
     })
+}
+
+fn describe_sizes(peers: &[PeerStatus]) -> Vec<String> {
+    let groups = group_by_key(observations(peers), |o: &Observation| o.capacity.sizes.zip(o.capacity.gcache_bytes));
+    let sentences = groups.iter().filter_map(|(members, sizes)| {
+        let (sizes, gcache_bytes) = (*sizes)?;
+        let names = join_names(members.iter().map(|o| o.member.name.as_str()));
+        Some(format!(
+            "Sizes{}: buffer pool {}, redo log {}, gcache {}, {} connections, {} open tables, {} table definitions.",
+            if groups.len() > 1 { format!(" on {names}") } else { String::new() },
+            format_bytes(sizes.buffer_pool_bytes),
+            format_bytes(sizes.redo_log_bytes),
+            format_bytes(gcache_bytes),
+            sizes.max_connections,
+            sizes.table_open_cache,
+            sizes.table_definition_cache
+        ))
+    });
+    sentences.collect()
 }
 
 fn next_certificate_expiry(page: &StatusPage) -> Option<String> {

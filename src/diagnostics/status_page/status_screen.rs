@@ -222,6 +222,9 @@ impl Screen<'_> {
         lines.extend(caution.map(|caution| labeled_line("Caution:", caution)));
         if self.shortening == Shortening::None {
             lines.extend(warnings.iter().map(|w| wrap_indented("", &format!("warning {}: {}", w.code, w.message))));
+            if self.overview.verdict == Verdict::Healthy {
+                lines.extend(self.overview.sizes.iter().map(|sizes| wrap_indented("", sizes)));
+            }
             let expiry = next_certificate_expiry.iter();
             lines.extend(expiry.map(|expiry| wrap_indented("", &format!("Next certificate to expire: {expiry}."))));
         } else if !warnings.is_empty() {

@@ -1,5 +1,4 @@
-//! Measurements behind the warnings about unflushed commits and a small gcache. No join, leave or bootstrap decision
-//! uses them.
+//! A server's sizes and load, for the status and its warnings. No join, leave or bootstrap decision uses them.
 
 use std::time::Duration;
 
@@ -9,14 +8,39 @@ use serde::{Deserialize, Serialize};
 /// which the write rate is measured.
 pub const TARGET_IST_WINDOW: Duration = Duration::from_secs(30 * 60);
 
-/// A member's durability setting, gcache size and write rate. Each field is `None` until it has been measured.
+/// A member's durability setting, sizes and write load. A field is `None` until it has been measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
     /// Whether commits are flushed before they are acknowledged, according to the current
     /// `innodb_flush_log_at_trx_commit`.
     pub flushes_log_at_commit: Option<bool>,
     pub gcache_bytes: Option<u64>,
+    pub sizes: Option<ServerSizes>,
     pub write_rate: Option<WriteRate>,
+    /// Share of the last two minutes for which the cluster waited for this member's appliers.
+    #[serde(default)]
+    pub throttled_percent: u8,
+}
+
+impl Capacity {
+    /// Returns the seconds of writes that the gcache holds, if that is less than `absence`.
+    pub fn ist_window_shorter_than(&self, absence: Duration) -> Option<u64> {
+        /// Right after a start, the rate is that of the member's own IST.
+        const MIN_MEASURED_SECS: u64 = 60;
+        let gcache_bytes = self.gcache_bytes?;
+        let rate = self.write_rate.filter(|rate| rate.window_secs >= MIN_MEASURED_SECS || rate.bytes > gcache_bytes)?;
+        rate.secs_to_fill_gcache(gcache_bytes).filter(|secs| *secs < absence.as_secs())
+    }
+}
+
+/// The settings of a running server whose defaults follow the VM's memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerSizes {
+    pub buffer_pool_bytes: u64,
+    pub redo_log_bytes: u64,
+    pub max_connections: u64,
+    pub table_open_cache: u64,
+    pub table_definition_cache: u64,
 }
 
 /// The bytes of write sets, local and received, that a member counted during a time window.

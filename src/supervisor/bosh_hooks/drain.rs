@@ -20,6 +20,7 @@ use host::program::daemon::Daemon;
 use host::state::bosh_delete_intent::BoshDeleteIntent;
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
+use protocol::format::format_approx_duration;
 use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused};
 use protocol::rules::switchover::has_failover_target;
 use protocol::types::control::{ControlReply, ControlRequest};
@@ -75,6 +76,9 @@ enum DrainOutcome {
 fn check_and_leave(config: &MemberConfig, restarts: bool) -> Result<DrainOutcome> {
     let saved = BoshDeleteIntent::load_saved(&config.paths).leave_intent();
     let intent = BoshStopIntent { restarts: restarts || saved.restarts, ..saved };
+    if !intent.instance_deleted {
+        warn_if_sst_is_likely(config, intent.restarts)?;
+    }
     let mut gate = LeaveGate::new(config, intent);
     let outcome = match gate.wait_until_allowed(|message| write_drain_log(config, message))? {
         Ok(LeaveAllowed::PeersServing(_) | LeaveAllowed::Maintenance)
@@ -92,6 +96,25 @@ fn check_and_leave(config: &MemberConfig, restarts: bool) -> Result<DrainOutcome
     // Remove the saved state only now: until this member has stopped, its peers use it to see that it is being deleted.
     BoshDeleteIntent::remove_saved(&config.paths);
     outcome
+}
+
+/// Warns if the other members' gcache, which normally has this member's size, will not cover its absence.
+fn warn_if_sst_is_likely(config: &MemberConfig, restarts: bool) -> Result<()> {
+    const TYPICAL_RESTART: Duration = Duration::from_secs(2 * 60);
+    const TYPICAL_VM_RECREATION: Duration = Duration::from_secs(10 * 60);
+    let (own, peers) = config.self_and_peers()?;
+    if peers.is_empty() {
+        return Ok(());
+    }
+    let absence = if restarts && !is_disk_resized() { TYPICAL_RESTART } else { TYPICAL_VM_RECREATION };
+    let status = AgentClient::from_config(config).poll_cached_observations(&[own]).pop();
+    if let Some(secs) = status.and_then(|status| status.observation()?.capacity.ist_window_shorter_than(absence)) {
+        let window = format_approx_duration(secs);
+        let cause =
+            format!("the gcache holds about {window} of writes. Raise gcache_size, or deploy at a quieter time");
+        write_drain_log(config, format!("warning: this member will probably need an SST, because {cause}"));
+    }
+    Ok(())
 }
 
 fn leave_if_allowed(config: &MemberConfig, decision: Result<LeaveAllowed, LeaveRefused>) -> Result<DrainOutcome> {

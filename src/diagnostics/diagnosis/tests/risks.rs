@@ -18,6 +18,7 @@ fn risk_warnings_start_at_their_thresholds() {
     };
     let with_downtime =
         |absence, counted| wrote(50, counted).with(|o| o.journal_stats.longest_peer_absence_secs = Some(absence));
+    let throttled = |percent| primary_of_three(2).with(|o| o.capacity.throttled_percent = percent);
     let swapped = |bytes| primary_of_three(2).with(|o| o.host.swapped_bytes = Some(bytes));
     let crashed = |hour, day| {
         primary_of_three(2).with(|o| (o.crashes.last_hour_count, o.journal_stats.crashes_last_day) = (hour, day))
@@ -48,6 +49,8 @@ fn risk_warnings_start_at_their_thresholds() {
             with_downtime(7200, 1800),
             Some("IstWindowShort: the gcache holds about 60 min of writes. A member was down for 2 h"),
         ),
+        (throttled(9), None),
+        (throttled(10), Some("ApplierTooSlow: writes waited for the appliers of mysql/2 for 10%")),
         (swapped((256 << 20) - 1), None),
         (swapped(256 << 20), Some("ServerInSwap: mariadbd is partly in swap: 256 MiB on mysql/2.")),
         (

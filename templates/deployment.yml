@@ -41,7 +41,6 @@ instance_groups:
         aliases:
         - domain: &members_name members.mariadb-galera.internal
     properties:
-      innodb_buffer_pool_size_percent: 50
       seeded_users:
         admin:
           role: admin

@@ -238,7 +238,7 @@ class Lab
     def spec(instance)
       instance.slice('deployment', 'index', 'bootstrap', 'id', 'az')
               .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] }, 'address' => address(instance), 'ip' => ip(instance),
-                     'networks' => {}, 'persistent_disk' => instance['disk'] || 1024)
+                     'networks' => {}, 'persistent_disk' => instance['disk'] || @state['declared_disk'])
     end
 
     # Resolves the links that a job consumes. A link carries only the properties that its provider declares.

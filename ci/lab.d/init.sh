@@ -31,6 +31,12 @@ mount -t tmpfs -o size=64m,mode=1777 tmpfs /dev/shm
 # Each boot gets its own boot ID. The supervisor uses it to detect that unsynced writes may have been lost.
 cat /proc/sys/kernel/random/uuid >/var/vcap/sys/run/.boot_id
 mount --bind -o ro /var/vcap/sys/run/.boot_id /proc/sys/kernel/random/boot_id
+# A VM with its own memory size always has 40 % of it available.
+if [ -f "$root/../../memory" ]; then
+  kib=$(($(cat "$root/../../memory") * 1024))
+  sed -E "/^MemTotal/s/[0-9]+/$kib/; /^Mem(Free|Available)/s/[0-9]+/$((kib * 2 / 5))/" /proc/meminfo >"$root/meminfo"
+  mount --bind -o ro "$root/meminfo" /proc/meminfo
+fi
 # After a reboot, the BOSH agent recreates the run directories and monit starts the jobs. pre-start does not run.
 for job in /var/vcap/jobs/*; do
   [ -d "$job" ] || continue

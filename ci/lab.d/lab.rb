@@ -51,23 +51,26 @@ class Lab
   # --- director: deployments -------------------------------------------------------------------------
 
   # `disk` is the size of each member's disk image in MiB. With `disk: nil`, the persistent disks are directories on the
-  # host, which have the host's speed and free space, but lose no unsynced write in `power_off`.
-  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: DISK_MIB, deploy: true, series: Series.chosen.name)
+  # host, which have the host's speed and free space, but lose no unsynced write in `power_off`. The templates are then told the
+  # size `declared_disk`. `memory` is the MiB that the VMs report instead of the host's. It is not enforced.
+  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: DISK_MIB, declared_disk: 1024, memory: nil, deploy: true, series: Series.chosen.name)
     raise Error, "lab #{name} already exists; remove it with `ci/lab down`" if File.exist?(state_file)
     # Lets the test runner remove this lab even if the spec is killed.
     File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
     FileUtils.mkdir_p(dir)
-    save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'series' => series, 'instances' => [])
-    deploy(start: deploy)
+    save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'declared_disk' => declared_disk,
+         'series' => series, 'instances' => [])
+    deploy(start: deploy, memory: memory)
   end
 
   # Like `bosh deploy`: updates the instances that changed, or all with `force`. `first: N` simulates a deploy cancelled
   # after N instances. `recreate` replaces every VM, as a new stemcell does. `move` names instances that get another IP
   # address, as after a change of `static_ips` or of the network. `disk: MIB` migrates each member's disk image to that size.
-  # `skip_drain` applies to the instances that are updated.
-  def deploy(start: true, force: false, first: nil, recreate: false, move: [], skip_drain: false, **changes)
+  # `skip_drain` applies to the instances that are updated. `memory` applies to the VMs that boot from now on.
+  def deploy(start: true, force: false, first: nil, recreate: false, move: [], skip_drain: false, memory: nil, **changes)
     raise Error, 'cannot resize the disks: the lab was created without disk images' if changes[:disk] && !state['disk']
     save(state.merge(changes.transform_keys(&:to_s)))
+    File.write(File.join(dir, 'memory'), memory) if memory
     director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name }, skip_drain: skip_drain)
   end
 

@@ -3,8 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'an applier deadlock on members that cannot leave', type: :cluster do
-  # With a percentage, as in the default manifest, the donor's command line reaches mariadb-backup in each SST.
-  properties = { 'mariadb.applier_threads' => 4, 'mariadb.innodb_buffer_pool_size_percent' => 1, 'mariadb.stalled_member_timeout' => 'never' }
+  properties = { 'mariadb.applier_threads' => 4, 'mariadb.stalled_member_timeout' => 'never' }
   ClusterSpec.with_lab(self, 'deadlock', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL, properties: properties)
 
   # The conflict is also logged, but resolves itself, if the later transaction is the one that requests the lock.

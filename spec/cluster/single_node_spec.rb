@@ -48,14 +48,6 @@ RSpec.describe 'a single-member cluster', type: :cluster do
     wait_healthy
   end
 
-  it "sizes the buffer pool from the VM's memory, with innodb_buffer_pool_size as the minimum" do
-    lab.deploy(properties: lab.properties.merge('mariadb.innodb_buffer_pool_size_percent' => 2))
-    memory = File.read('/proc/meminfo')[/\d+/].to_i << 10
-    expect(value(0, 'SELECT @@innodb_buffer_pool_size').to_i).to be_within(16 << 20).of(memory / 50)
-    lab.deploy(properties: lab.properties.merge('mariadb.innodb_buffer_pool_size' => "#{memory / 40 >> 20}M"))
-    expect(value(0, 'SELECT @@innodb_buffer_pool_size').to_i).to be_within(16 << 20).of(memory / 40)
-  end
-
   it 'keeps its data when the VM is recreated' do
     lab.recreate(0)
     wait_healthy

@@ -149,7 +149,7 @@ RSpec.describe 'templates/', type: :rendering do
     expect(files['mariadb']['config/my.cnf']).to include('socket.ssl=yes', 'encrypt = 3', 'require_secure_transport = ON')
     expect(JSON.parse(files['galera-agent']['config/galera-agent.yml'])['tls'].keys).to eq(%w[certificate private_key client_ca])
     expect(files['proxy']['config/haproxy.cfg']).to include('verifyhost galera-agent', 'bind *:8080 ssl')
-    expect(JSON.parse(files['mariadb']['config/member.yml']).dig('mariadb', 'buffer_pool', 'percent')).to eq(50)
+    expect(JSON.parse(files['mariadb']['config/member.yml']).dig('mariadb', 'sizing', 'buffer_pool_percent')).to eq(50)
     expect(JSON.parse(files['mariadb']['config/seed.yml'])['users']).to match([include('name' => 'admin', 'role' => 'admin')])
   end
 

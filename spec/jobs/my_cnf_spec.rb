@@ -19,6 +19,14 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     expect_golden(my_cnf({ 'tls' => tls }), 'my-tls.cnf')
   end
 
+  it 'derives the gcache from the disk, and gives the space checks the same size' do
+    { 0 => 128, 20_480 => 1024, 1_048_576 => 8192 }.each do |disk, mib|
+      instance = { 'name' => 'mysql', 'index' => 1, 'id' => 'id-1', 'persistent_disk' => disk }
+      expect(render('mariadb', 'config/my.cnf', spec: instance)).to include("gcache.size=#{mib}M")
+      expect(JSON.parse(render('mariadb', 'config/member.yml', spec: instance)).dig('mariadb', 'sizing', 'gcache_mib')).to eq(mib)
+    end
+  end
+
   describe 'each property' do
     {
       'port' => [13_306, 'port' => '13306', 'wsrep_node_incoming_address' => '10.0.0.5:13306'],

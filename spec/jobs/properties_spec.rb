@@ -21,7 +21,7 @@ RSpec.describe 'properties', type: :rendering do
     { 'tls' => job == 'mariadb' ? tls : agent_tls }
   end
   values = {
-    'gcache_size' => '1G', 'sst_threads' => 4, 'innodb_buffer_pool_size_percent' => 50, 'innodb_log_file_size' => '1G',
+    'gcache_size' => '1G', 'sst_threads' => 4, 'innodb_buffer_pool_size_percent' => 60, 'innodb_log_file_size' => '1G',
     'series' => '11.8', 'network_profile' => 'fast', 'tls.mode' => 'used',
     'auto_recovery' => 'errand', 'innodb_flush_log_at_trx_commit' => 2, 'seeded_databases' => ['shop'], 'provider_options' => { 'gcs.fc_limit' => 5 },
     'hooks.directory' => '/hooks', 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'x' } }, 'additional_my_cnf' => { 'mysqld' => { 'max_allowed_packet' => 1 } }

@@ -121,9 +121,9 @@ RSpec.describe 'job proxy', type: :rendering do
     expect { haproxy(spec: { 'name' => 'proxy', 'index' => 0, 'id' => 'elsewhere' }) }.to raise_error(/instance elsewhere is not in the proxy link/)
   end
 
-  it 'limits clients so that all proxies together stay below the max_connections of the writer' do
-    expect(haproxy.scan(/^frontend mariadb\n.*\n  maxconn (\d+)\n.*reject if { fe_conn gt (\d+)/).flatten).to eq(%w[241 225])
-    expect(haproxy(links: links(mariadb: { 'max_connections' => 2000 }))).to include('fe_conn gt 900 ')
+  it 'admits as many clients as the writer can serve' do
+    expect(haproxy.scan(/^frontend mariadb\n.*\n  maxconn (\d+)\n.*reject if { fe_conn gt (\d+)/).flatten).to eq(%w[5016 5000])
+    expect(haproxy(links: links(mariadb: { 'max_connections' => 2000 }))).to include('fe_conn gt 2000 ')
     expect(haproxy({ 'max_connections' => 7 })).to include('fe_conn gt 7 ')
   end
 
@@ -185,7 +185,7 @@ RSpec.describe 'job proxy', type: :rendering do
     SH
     output, = Open3.capture2({ 'CONFIG' => path }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
     samples = output.gsub('deployment="orders",cluster="100% \"a\"",member="proxy/0"', 'ID').lines.grep_v(/^# (HELP|TYPE) /)
-    expect(samples).to include("mariadb_galera_proxy_connections{ID} 0\n", "mariadb_galera_proxy_max_connections{ID} 225\n", "mariadb_galera_proxy_healthy{ID} 1\n")
+    expect(samples).to include("mariadb_galera_proxy_connections{ID} 0\n", "mariadb_galera_proxy_max_connections{ID} 5000\n", "mariadb_galera_proxy_healthy{ID} 1\n")
     expect(samples.drop(3)).to all(match(%r{\Amariadb_galera_proxy_server_\w+\{ID,server="mysql/\d"\} [01]\n\z})).and have_attributes(size: 6)
   end
 

@@ -146,7 +146,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'additional_my_cnf' => { "mysqld]\n[x" => {} } }, /\Aadditional_my_cnf: expected the name of a section/],
       [mysqld.("a\nb" => 1), /\Aadditional_my_cnf.mysqld: expected the name of an option/],
       *["1\nb=2", "1\rx", nil, [1]].map { |value| [mysqld.('sql_mode' => value), /\Aadditional_my_cnf.mysqld.sql_mode: expected a number, true, false or one line/] },
-      [mysqld.('innodb_buffer_pool_size' => '2G').merge('innodb_buffer_pool_size_percent' => 50), /\Aadditional_my_cnf.mysqld.innodb_buffer_pool_size: must not be set/],
+      [mysqld.('innodb_buffer_pool_size' => '2G'), /\Aadditional_my_cnf.mysqld.innodb_buffer_pool_size: must not be set/],
       # Covers: H11, G1
       *%w[wsrep_provider_options wsrep-provider-options WSREP_Provider_Options loose_wsrep-new-cluster wsrep_provider_opt wsrep_cluster_address
           wsrep_dirty_reads datadir datad skip-log-error log-warnings].map { |name| [mysqld.(name => 1), /\Aadditional_my_cnf.mysqld.#{name}: must not be set/] },
@@ -242,7 +242,7 @@ RSpec.describe 'Property validation', type: :rendering do
       { 'series' => 11.8, 'collation_server' => 'utf8mb4_0900_ai_ci' }, { 'character_set_server' => 'utf8', 'collation_server' => 'utf8mb3_bin' },
       { 'gcache_size' => '1m', 'innodb_buffer_pool_size' => 2**30, 'slow_query_log.seconds' => 0.5, 'drain.grace' => '0s', 'stop_timeout' => '1m 30s' },
       { 'tls.server' => cert, 'tls.replication' => cert.merge('ca' => rotated_ca + cert['ca']), 'tls.required' => true }, { 'tls.server.ca' => '' },
-      user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"), { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('innodb_buffer_pool_size' => '2G')
+      user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"), { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('table_open_cache' => 500)
     ],
     'galera-agent' => [{ 'tls' => agent_tls.merge('client' => pair, 'mode' => 'offered') }, { 'endpoint_password' => 'x' }],
     'proxy' => [{ 'inactive_port' => '', 'reader_port' => 8080 }],

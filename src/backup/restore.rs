@@ -70,7 +70,7 @@ pub(crate) fn restore_cluster(
     consent: &RestoreConsent,
 ) -> Result<ProgramExit> {
     let backup = &point.stored.manifest;
-    let bytes = backup.data_bytes.saturating_add(context.member.mariadb.initial_bytes);
+    let bytes = backup.data_bytes.saturating_add(context.member.mariadb.sizing.log_bytes()?);
     if let Err(reason) = check_restore(&context.poll_members(), &context.member.instance, consent, bytes) {
         return Ok(print_refusal(&reason));
     }

@@ -17,7 +17,7 @@ use protocol::types::datadir::{QUARANTINE_PREFIX, timestamped_dir_suffix};
 /// Returns the bytes that an SST needs in addition to the current data, and the free bytes.
 pub fn measure_space_for_sst(config: &MemberConfig) -> Result<(u64, u64)> {
     let tables = DataDir::new(&config.mariadb.data_dir).estimate_sst_size_bytes()?;
-    let needed = disk_bytes_for_restore(tables).saturating_add(config.mariadb.initial_bytes);
+    let needed = disk_bytes_for_restore(tables).saturating_add(config.mariadb.sizing.log_bytes()?);
     Ok((needed, free_disk_bytes(&config.paths.state_dir).unwrap_or_default()))
 }
 

@@ -1,7 +1,5 @@
 ---
 # Reduces memory and disk use, for small VMs and the test lab.
-- type: remove
-  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/innodb_buffer_pool_size_percent
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/innodb_buffer_pool_size?
   value: 16M

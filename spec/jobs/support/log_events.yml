@@ -37,6 +37,7 @@ All programs:
   sst.cleanup_failed: The PID files of an earlier SST could not be removed.
   sst.orphaned: The supervisor killed SST processes left over from a previous run of `mariadbd`.
   start.decided: The supervisor decided whether to join, bootstrap or wait. The level is ERROR if an operator must act. The level is WARN if the supervisor cannot prove that a bootstrap is safe, if all donors are blocked, or if a restart is delayed. Otherwise, the level is INFO.
+  start.sizing_failed: The sizes that follow the VM's memory could not be updated, so the server keeps the previous ones.
   start.open_files_limited: The limit on open files is lower than requested.
   state.rebuilt: The member state file was unreadable and has been rebuilt.
   state.save_failed: The member state file could not be written.
@@ -115,7 +116,7 @@ Agent:
   data_check.failed: A scheduled data check or a recheck could not run. The agent retries later.
   data_check.finished: A scheduled data check or a recheck has finished. The fields count tables.
   data_check.persist_failed: The time of the last full data check could not be written to disk. After a restart, the agent may repeat or skip one scheduled check.
-  data_check.scheduled: The agent started the data check that `data_check.schedule` requires.
+  data_check.scheduled: The agent started or resumed the data check that `data_check.schedule` requires.
   agent.accept_failed: The HTTP server could not accept a connection.
   agent.listening: The agent's HTTP server is ready.
   diagnosis.changed: The cluster diagnosis changed, and a second poll confirmed the change. The level is INFO if the cluster is healthy or new, WARN if it is degraded or recovering, and ERROR otherwise.

@@ -73,6 +73,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         }
         _ => Vec::new(),
     };
+    if matches!(arguments.hook, BoshHook::PreStart) {
+        host::mariadbd::sizing::write_option_file(&config.mariadb)?;
+    }
     startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &required_paths)?;
     match arguments.hook {
         BoshHook::PreStart => {

@@ -6,6 +6,7 @@ use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig, SeedConfig};
 use host::log;
+use host::mariadbd::sizing;
 use host::program::command_line::{self, DaemonArgs};
 use host::program::daemon::Daemon;
 use host::program::{open_file_limit, startup_setup};
@@ -54,6 +55,10 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     Daemon::reset_priority_and_session();
     open_file_limit::raise_limit_or_warn(config.max_open_files)?;
+    // pre-start does not run after a reboot, which can change the VM's memory.
+    if let Err(e) = sizing::write_option_file(&config.mariadb) {
+        log::warn("start.sizing_failed", &[("reason", &format!("{e:#}"))]);
+    }
     startup_setup::prepare_and_drop_privileges(
         &config.mariadb.user,
         &[startup_setup::member_paths_to_prepare(&config, &[&arguments.daemon.config])?],

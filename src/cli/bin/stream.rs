@@ -1,11 +1,14 @@
 //! `galera-stream`: the filter through which `wsrep_sst_mariabackup` pipes an SST.
 
+use std::fs::File;
 use std::io::{Read, Write, stdin, stdout};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Parser;
+use host::files::enlarge_pipe_buffer;
 use host::mariadbd::sst_stream;
 use host::program::command_line;
 use protocol::exit_codes::ProgramExit;
@@ -43,7 +46,11 @@ fn unpack(config: &Path) -> Result<()> {
     const MAX_ANNOUNCEMENT_BYTES: u64 = 64 << 10;
     const IST_FILE: &str = "xtrabackup_ist";
     if std::env::current_dir()?.ends_with(".sst") {
-        return sst_stream::decompress_and_repair(stdin().lock(), stdout().lock());
+        enlarge_pipe_buffer(stdin());
+        enlarge_pipe_buffer(stdout());
+        // `Stdout` would split each write at its last line feed.
+        let output = File::from(stdout().as_fd().try_clone_to_owned()?);
+        return sst_stream::decompress_and_repair(stdin().lock(), output);
     }
     let mut announcement = Vec::new();
     sst_stream::decompress_and_repair(stdin().lock().take(MAX_ANNOUNCEMENT_BYTES), &mut announcement)?;

@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
 use crate::files::safe_path;
+use crate::mariadbd::sizing::SizingConfig;
 
 /// Invalid configuration or operator input. The program exits with code 2 and changes nothing.
 #[derive(Debug)]
@@ -235,12 +236,8 @@ pub struct MariaDbConfig {
     /// Path of `my.cnf`.
     pub defaults_file: PathBuf,
     pub data_dir: PathBuf,
-    /// Disk space that a new data directory needs for the redo log and gcache, in bytes.
     #[serde(default)]
-    pub initial_bytes: u64,
-    /// InnoDB buffer pool size as a share of the VM's memory; `None` uses the size in `my.cnf`.
-    #[serde(default)]
-    pub buffer_pool: Option<BufferPoolPercentAndMinimum>,
+    pub sizing: SizingConfig,
     /// Share of the data directory's disk that binary logs may use; `None` if the server writes none.
     #[serde(default)]
     pub binlog_max_disk_percent: Option<u8>,
@@ -266,14 +263,6 @@ pub struct AdminPortConfig {
     pub port: u16,
     /// Whether the server offers TLS to SQL clients.
     pub tls: bool,
-}
-
-/// InnoDB buffer pool size as a percentage of the VM's memory, with a lower limit.
-#[derive(Debug, Clone, Copy, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct BufferPoolPercentAndMinimum {
-    pub percent: u8,
-    pub min_bytes: u64,
 }
 
 /// Directories and files that this release manages on a member's VM.

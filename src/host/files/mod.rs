@@ -21,6 +21,12 @@ pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String>
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
+/// Enlarges a pipe's buffer so that its reader and writer can work concurrently. Failure only costs speed and is
+/// ignored.
+pub fn enlarge_pipe_buffer(pipe: impl std::os::fd::AsFd) {
+    let _ = nix::fcntl::fcntl(pipe, nix::fcntl::FcntlArg::F_SETPIPE_SZ(1 << 20));
+}
+
 /// Writes a file atomically: writes and fsyncs a temporary file, renames it, then fsyncs the directory.
 pub fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {
     write_and_rename(path, content, mode).with_context(|| format!("could not write {}", path.display()))

@@ -4,6 +4,7 @@ mod crash_rollback;
 pub mod datadir;
 pub mod eviction;
 pub mod offline_position;
+pub mod sizing;
 pub mod sst_stream;
 pub mod start_marks;
 pub mod upgrade;
@@ -48,14 +49,6 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     let mut command = server_command(config)?;
     if let Some(port) = config.mariadb.admin_port {
         command.arg(format!("--init-file={}", admin_port::write_credentials(&config.mariadb, port)?.display()));
-    }
-    if let Some(share) = config.mariadb.buffer_pool {
-        // Computed here because the BOSH director, which renders the templates, does not know the VM's memory size.
-        let memory = nix::sys::sysinfo::sysinfo().context("could not read the VM's memory size")?.ram_total();
-        let bytes = (memory / 100 * u64::from(share.percent)).max(share.min_bytes);
-        // The SST script of 10.11.19 passes this argument on to mariadb-backup, which rejects it. The script recognizes
-        // the argument with one `loose-` prefix, but not with two. The server accepts both.
-        command.arg(format!("--loose-loose-innodb-buffer-pool-size={}M", bytes >> 20));
     }
     if !donors.is_empty() {
         // Without a trailing comma, Galera uses only the listed donors.

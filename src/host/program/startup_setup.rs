@@ -186,7 +186,7 @@ pub fn ensure_disk_mounted(disk: &Path) -> Result<()> {
 /// Fails if the disk is too small for a new data directory's redo log and gcache. An existing data directory is not
 /// checked: the server starts, and reports any lack of space itself.
 pub fn ensure_space_for_new_datadir(config: &MemberConfig) -> Result<()> {
-    let (data_dir, needed) = (&config.mariadb.data_dir, config.mariadb.initial_bytes);
+    let (data_dir, needed) = (&config.mariadb.data_dir, config.mariadb.sizing.log_bytes()?);
     let parent = data_dir.parent().context("mariadb.data_dir has no parent directory")?;
     let free = free_disk_bytes(parent).unwrap_or(u64::MAX);
     if !data_dir.exists() && free < needed {

@@ -81,7 +81,7 @@ pub fn bootstrap_from_backup(
     let peers = loop {
         let peers = runtime.poll_members();
         // Each member creates a new redo log and gcache, and keeps the old ones with its previous data.
-        let log_bytes = config.mariadb.initial_bytes;
+        let log_bytes = config.mariadb.sizing.log_bytes()?;
         let own_space = match free_disk_bytes(&config.paths.state_dir) {
             Some(free) if free <= log_bytes => Err(RestoreRefused::InsufficientSpace(me.clone(), free, log_bytes)),
             _ => Ok(()),

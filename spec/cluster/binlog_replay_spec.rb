@@ -38,6 +38,18 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
     end
   end
 
+  it 'applies several relay logs on one server, and includes their time in the plan' do
+    rows(0, 'CREATE DATABASE batches; CREATE TABLE batches.t (id INT PRIMARY KEY, n INT); INSERT INTO batches.t VALUES (1, 0); ' \
+            "CREATE TABLE batches.wide (id INT PRIMARY KEY, n INT, content LONGBLOB); INSERT INTO batches.wide VALUES (1, 0, REPEAT('x', 2 << 20))")
+    start_from_new_backup
+    70.times { rows(0, 'UPDATE batches.wide SET n = n + 1; UPDATE batches.t SET n = n + 1') }
+    archive_everything
+    expect(expect_success(backup(1, 'verify', manifests.last['name'])).text).to match(/Applied its binlogs: 14\d transactions/)
+    expect(log(1, 'backup/scratch-server.log').scan(/ready for connections|Slave SQL thread initialized/).tally.values).to eq([1, 3])
+    expect(expect_success(dump('batches', '--table', 't')).out).to include('(1,70)')
+    expect(backup(1, 'restore', '--to-end').text).to match(/takes about .*, including .* for the binlogs/)
+  end
+
   it "restores with the cluster's settings, and continues GTIDs above the restored ones on all members" do
     rows(0, "CREATE DATABASE search; CREATE TABLE search.t (id INT PRIMARY KEY, body TEXT, FULLTEXT (body)); INSERT INTO search.t VALUES (1, 'tv before')")
     start_from_new_backup

@@ -20,8 +20,9 @@ use crate::authentication::{AuthenticationKeys, MAC_BYTES};
 
 /// The zstd compression level of each frame. It is fast enough to keep up with most disks.
 const ZSTD_LEVEL: i32 = 3;
-/// Maximum uncompressed size of a frame. Readers refuse larger frames.
-const FRAME_BYTES: usize = 4 << 20;
+/// Maximum uncompressed size of a frame. Readers refuse larger frames. A frame fits into the pipe to its consumer,
+/// which therefore works while the next frame is decoded.
+const FRAME_BYTES: usize = 1 << 20;
 /// The magic number and the size of the skippable frame, both little-endian.
 const HEADER_START: [u8; 8] = [0x50, 0x2a, 0x4d, 0x18, 4 + 1 + MAC_BYTES as u8, 0, 0, 0];
 

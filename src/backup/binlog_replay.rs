@@ -31,7 +31,7 @@ use crate::scratch_server::ScratchServer;
 use crate::segment_fetcher::SpooledBinlog;
 
 /// Size of the relay log that is written and applied in one batch. A batch may exceed it by one transaction.
-const RELAY_BATCH_BYTES: u64 = 512 << 20;
+const RELAY_BATCH_BYTES: u64 = 128 << 20;
 /// Subdirectory of the data directory that holds the relay log. The name cannot collide with a database directory.
 const RELAY_DIR: &str = "#relay";
 const RELAY_LOG_FILE: &str = "relay.000001";
@@ -81,6 +81,8 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
         ProgressMeter::with_estimate("Applying binlogs", WorkUnit::Items("transactions"), &applied, plan.applied);
     let dir = data.path.join(RELAY_DIR);
     let mut relay_logs = RelayLogWriter::new(binlog.read_from_start()?, binlog.span.after, plan)?;
+    // One server applies all batches, so that its buffer pool stays warm.
+    let mut running = None;
     while relay_logs.transactions_written() < plan.applied {
         let file = context
             .with_tool_file_access(|| create_relay_log(&dir))
@@ -88,7 +90,12 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
         relay_logs
             .write_next(DiskReserveWriter::new(file, context.spool_dir()), RELAY_BATCH_BYTES)
             .context("could not write the relay log")?;
-        let error = apply_relay_log(context, data, &dir, &applied)?;
+        let server = match &mut running {
+            Some(server) => server,
+            None => running.insert(start_replay_server(context, data, &dir)?),
+        };
+        let counter = Arc::clone(&applied);
+        let error = server.with_connection(move |server| apply_relay_log(server, &counter))?;
         let applied = applied.load(Ordering::Relaxed);
         if let Some(error) = error {
             bail!(identify_failure(context, point, binlog, applied, error)?);
@@ -99,7 +106,7 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
             .with_tool_file_access(|| Ok(fs::remove_dir_all(&dir)?))
             .with_context(|| format!("could not remove {}", dir.display()))?;
     }
-    Ok(())
+    running.map_or(Ok(()), ScratchServer::stop)
 }
 
 /// Creates `dir` with a relay log index, and returns the empty relay log.
@@ -110,14 +117,12 @@ fn create_relay_log(dir: &Path) -> Result<File> {
     Ok(File::create_new(path)?)
 }
 
-/// Applies the relay log in `dir`, and keeps `applied` at the number of transactions applied since the replay started.
-/// Returns MariaDB's error number if the SQL thread stops early.
-fn apply_relay_log(
-    context: &BackupContext,
-    data: &PreparedDatadir,
+/// Starts a scratch server that has its relay log in `dir`.
+fn start_replay_server<'a>(
+    context: &'a BackupContext,
+    data: &'a PreparedDatadir,
     dir: &Path,
-    applied: &Arc<AtomicU64>,
-) -> Result<Option<u16>> {
+) -> Result<ScratchServer<'a>> {
     let dir = dir.display();
     let options = [
         &format!("--relay-log={dir}/relay"),
@@ -129,16 +134,12 @@ fn apply_relay_log(
         // later `REVOKE` then fails with this error, although the result is what the statement asked for.
         "--slave-skip-errors=1962",
     ];
-    let mut server = ScratchServer::start_with_options(context, data, &options)?;
-    let applied = Arc::clone(applied);
-    let error = server.with_connection(move |server| run_sql_thread(server, &applied))?;
-    if error.is_none() {
-        server.stop()?;
-    }
-    Ok(error)
+    ScratchServer::start_with_options(context, data, &options)
 }
 
-fn run_sql_thread(server: &mut Conn, applied: &AtomicU64) -> Result<Option<u16>> {
+/// Applies the relay log and closes it, and keeps `applied` at the number of transactions applied since the replay
+/// started. Returns MariaDB's error number if the SQL thread stops early.
+fn apply_relay_log(server: &mut Conn, applied: &AtomicU64) -> Result<Option<u16>> {
     let read_slave_pos =
         |server: &mut Conn| server.query_first::<String, _>("SELECT @@gtid_slave_pos").map(Option::unwrap_or_default);
     let original_slave_pos = read_slave_pos(server)?;

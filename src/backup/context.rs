@@ -9,6 +9,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
+use host::mariadbd::sizing::VmMemory;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::child_command::external_command;
 use host::sql;
@@ -35,6 +36,11 @@ pub struct BackupContext {
 }
 
 impl BackupContext {
+    /// Returns the buffer pool size for `mariadb-backup --prepare` or a scratch server that starts now.
+    pub(crate) fn scratch_pool_mib(&self) -> Result<u64> {
+        Ok(self.member.mariadb.sizing.scratch_pool_mib(VmMemory::read()?))
+    }
+
     /// Creates a context that uses the configured storage, or the BBR `artifact` directory if one is given.
     pub fn new(
         config: BackupConfig,

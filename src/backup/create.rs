@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use galera::timestamp::Timestamp;
 use host::clock;
+use host::files::enlarge_pipe_buffer;
 use host::mariadbd;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::sst_stream::{self, TruncatedStream};
@@ -30,7 +31,7 @@ use protocol::format::{format_bytes, format_names};
 
 use crate::binlog::LOCAL_GTID_DOMAIN_ID;
 use crate::context::BackupContext;
-use crate::io_guards::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
+use crate::io_guards::{KillOnDropChild, run_with_stall_timeout};
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
 use crate::mariabackup_log::{self, MariabackupSummary};
@@ -38,7 +39,7 @@ use crate::output::{print_backup_removed, print_wrapped};
 use crate::prepared_datadir::wait_for_mariabackup;
 use crate::repository::data_object_key;
 use crate::rules::binlog_chain::last_commit_in_chain;
-use crate::rules::retention::expired_backups;
+use crate::rules::retention::{BackupTooLarge, backups_to_displace, expired_backups};
 use crate::rules::task_assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::run_or_follow_task::run_or_follow_task;
 use crate::server_settings::query_server_settings;
@@ -131,6 +132,29 @@ fn remove_expired_backups(context: &BackupContext) -> Vec<anyhow::Error> {
     expired.into_iter().filter_map(remove).collect()
 }
 
+/// Deletes old backups if a new one needs their space. Fails without deleting any if that would not be enough.
+fn make_room(context: &BackupContext) -> Result<()> {
+    let repository = &context.repository;
+    let Some(space) = repository.space()? else { return Ok(()) };
+    let backups = repository.inventory_for_writing()?.backups;
+    let data_bytes = DataDir::new(&context.member.mariadb.data_dir).estimate_sst_size_bytes()?;
+    let displaced = backups_to_displace(&backups, data_bytes, space).map_err(|BackupTooLarge { needed_bytes }| {
+        anyhow!(
+            "the backup needs about {}, but {repository} has room for {}, and deleting older backups would not free \
+             enough. Free some space, or enlarge the disk",
+            format_bytes(needed_bytes),
+            format_bytes(space.free_bytes)
+        )
+    })?;
+    for StoredBackup { manifest, .. } in displaced {
+        let is_in_use = is_restore_running(&context.poll_members());
+        ensure!(!is_in_use, "{repository} is short of space, and no backup is deleted while a restore is running");
+        repository.remove_backup(&manifest.name)?;
+        print_wrapped(&format!("Warning: removed {} early, because {repository} is short of space.", manifest.name));
+    }
+    Ok(())
+}
+
 fn format_name_timestamp(time: Timestamp) -> String {
     format!("{}Z", time.to_string().replace(['-', ':'], "").replace(' ', "T"))
 }
@@ -163,6 +187,7 @@ fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) ->
         heartbeat::commit_marker_transaction(server).context("could not commit a marker transaction")?;
         Ok((TableChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
     })?;
+    make_room(context)?;
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
     let (tool_log, data_bytes, (stored_bytes, sha256)) = stream_backup(context, &name)?;
     if mariabackup_log::backup_ran_without_desync(&mariadbd::read_error_log_from(&context.member, error_log_offset)) {

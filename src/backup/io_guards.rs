@@ -40,16 +40,19 @@ pub(crate) fn run_with_stall_timeout<T: Send + 'static>(
 
 /// Fails if the disk that holds `dir` is nearly full, so that a backup never makes the server run out of space.
 pub(crate) fn ensure_disk_reserve(dir: &Path) -> Result<()> {
+    let is_full = bytes_above_disk_reserve(dir)? == 0;
+    ensure!(!is_full, io::Error::new(io::ErrorKind::StorageFull, "the member's data disk is nearly full"));
+    Ok(())
+}
+
+/// Returns how much can be written to the disk that holds `dir` before [`ensure_disk_reserve`] fails.
+pub(crate) fn bytes_above_disk_reserve(dir: &Path) -> Result<u64> {
     /// Disk space to keep free. On small disks the reserve is 5% of the capacity instead.
     const RESERVE_BYTES: u64 = 2 << 30;
     let disk = nix::sys::statvfs::statvfs(dir)
         .with_context(|| format!("could not check the free space of {}", dir.display()))?;
     let (free, total) = (disk.blocks_available() * disk.fragment_size(), disk.blocks() * disk.fragment_size());
-    ensure!(
-        free > RESERVE_BYTES.min(total / 20),
-        io::Error::new(io::ErrorKind::StorageFull, "the member's data disk is nearly full")
-    );
-    Ok(())
+    Ok(free.saturating_sub(RESERVE_BYTES.min(total / 20)))
 }
 
 /// A file that checks [`ensure_disk_reserve`] before every write. Wrap it in a large buffer.
@@ -84,12 +87,6 @@ impl Seek for DiskReserveWriter {
     fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
         self.file.seek(position)
     }
-}
-
-/// Enlarges a pipe's buffer so that its reader and writer can work concurrently. Failure only costs speed and is
-/// ignored.
-pub(crate) fn enlarge_pipe_buffer(pipe: impl std::os::fd::AsFd) {
-    let _ = nix::fcntl::fcntl(pipe, nix::fcntl::FcntlArg::F_SETPIPE_SZ(1 << 20));
 }
 
 /// Builds a command for `program`, which the kernel kills when the spawning thread exits. Callers append the arguments.

@@ -125,6 +125,15 @@ pub struct ReplayRecord {
     /// Last commit that was applied, or the backup's own last commit if none was.
     pub replayed_to: BinlogCommitId,
     pub failure: Option<ReplayFailure>,
+    /// `None` unless the replay reached its end.
+    pub timing: Option<ReplayTiming>,
+}
+
+/// The time that downloading and applying some transactions took.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplayTiming {
+    pub transactions: u64,
+    pub secs: u64,
 }
 
 /// A fault in the archived binlogs. Failures of the repository, the keys or the VM are not recorded as such.

@@ -2,7 +2,7 @@
 //! its server options are filtered.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::Write;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result, bail, ensure};
+use host::files::enlarge_pipe_buffer;
 use host::mariadbd;
 use host::mariadbd::datadir::RESTORE_DIR_SUFFIX;
 use host::observe::free_disk_bytes;
@@ -17,7 +18,7 @@ use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::rules::restore::disk_bytes_for_restore;
 
 use crate::context::BackupContext;
-use crate::io_guards::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
+use crate::io_guards::{KillOnDropChild, ensure_disk_reserve, run_with_stall_timeout};
 use crate::manifest::BackupManifest;
 use crate::mariabackup_log::{MariabackupSummary, parse_summary};
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
@@ -68,8 +69,12 @@ impl PreparedDatadir {
 
     /// Fails if the disk that holds the staging directory is nearly full.
     pub fn ensure_disk_reserve(&self) -> Result<()> {
-        // The tools can replace the staging directory, but not its parent.
-        ensure_disk_reserve(self.path.parent().context("the staging directory has no parent directory")?)
+        ensure_disk_reserve(self.parent_dir()?)
+    }
+
+    /// The tools can replace the staging directory, but not its parent.
+    fn parent_dir(&self) -> Result<&Path> {
+        self.path.parent().context("the staging directory has no parent directory")
     }
 }
 
@@ -174,18 +179,25 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, data: &Pre
     let bytes_read = Arc::new(AtomicU64::new(0));
     let _meter = ProgressMeter::with_estimate("Unpacking", WorkUnit::Bytes, &bytes_read, backup.data_bytes);
     let key = data_object_key_from_manifest(backup);
-    let copied = context.repository.read_object(&key, Some(&backup.sha256), move |reader| {
-        loop {
-            let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-            if reader.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? == 0 {
-                return Ok(());
+    let (repository, sha256) = (context.repository.clone(), backup.sha256.clone());
+    let (disk, counter) = (data.parent_dir()?.to_owned(), Arc::clone(&bytes_read));
+    let copy = move || {
+        repository.read_object(&key, Some(&sha256), |reader| {
+            let mut buffer = vec![0; CHUNK_BYTES];
+            while let length @ 1.. = reader.read(&mut buffer)? {
+                ensure_disk_reserve(&disk)?;
+                stream.write_all(buffer.get(..length).unwrap_or_default()).context(MbstreamExited)?;
+                counter.fetch_add(length as u64, Ordering::Relaxed);
             }
-            data.ensure_disk_reserve()?;
-            bytes_read.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context(MbstreamExited);
-            stream = run_with_stall_timeout("mbstream", stall_timeout, || 0, write_chunk)?;
-        }
-    });
+            Ok(())
+        })
+    };
+    let copied = run_with_stall_timeout(
+        "the backup storage or mbstream",
+        stall_timeout,
+        || bytes_read.load(Ordering::Relaxed),
+        copy,
+    );
     // If mbstream has exited, its log has the cause. Any other error is itself the reason why mbstream fails.
     if copied.as_ref().is_err_and(|e| !e.is::<MbstreamExited>()) {
         return copied;
@@ -203,6 +215,7 @@ fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, dat
             .mariadb_tool_command("mariadb-backup")
             .arg(format!("--defaults-file={}", data.join(BACKUP_CNF_FILE).display()))
             .arg("--prepare")
+            .arg(format!("--use-memory={}M", context.scratch_pool_mib()?))
             .arg(format!("--target-dir={}", data.display()))
             .stdout(log.try_clone().context("could not duplicate the log file handle")?)
             .stderr(log),

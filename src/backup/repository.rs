@@ -34,6 +34,7 @@ use crate::encryption::EncryptionKeys;
 use crate::hashing_stream::HashingStream;
 use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord};
 use crate::rules::binlog_chain::{BinlogSegment, is_segment_expired};
+use crate::rules::retention::StorageSpace;
 use crate::storage::ObjectStorage;
 
 /// Buffer size for reading and writing backup data.
@@ -174,6 +175,10 @@ impl BackupRepository {
     /// Returns the path or URL of the repository.
     pub(crate) fn location(&self) -> String {
         self.storage.to_string()
+    }
+
+    pub(crate) fn space(&self) -> Result<Option<StorageSpace>> {
+        self.storage.space().with_context(|| format!("could not check the free space of {self}"))
     }
 
     fn display_path(&self, key: &str) -> String {

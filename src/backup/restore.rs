@@ -20,6 +20,7 @@ use crate::output::restore_preview::{RestorePreview, restore_proof_text};
 use crate::prepared_datadir::ensure_same_release_series;
 use crate::restore_point::{RestorePoint, recovery_request};
 use crate::rules::coverage::BackupCoverage;
+use crate::rules::restore_duration::RestoreDuration;
 use crate::scratch_server::assign_new_state_uuid;
 use crate::unpack_command::unpack_and_replay_to_restore_point;
 
@@ -41,6 +42,7 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
         backup: &point.stored,
         target: recovery_request(&args.restore_point).target,
         replay: &point.replay,
+        duration: RestoreDuration::estimate(&inventory.backups, &point.stored, point.replay.applied),
         window: window.as_ref(),
         further_window: point.further_window.as_ref(),
         ignores_other_state_uuids: args.restore_point.backup.is_none() && has_other_state_uuids,

@@ -43,16 +43,6 @@ pub(crate) fn kill_orphaned_scratch_server(context: &BackupContext) {
     }
 }
 
-/// Returns the scratch server's buffer pool size, given the content of `/proc/meminfo`. The size is only a quarter of
-/// the available memory, because the member's server runs on the same VM and may still grow.
-fn buffer_pool_mib(meminfo: &str) -> u64 {
-    const MIN_MIB: u64 = 128;
-    const MAX_MIB: u64 = 2048;
-    let available = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:")?.split_whitespace().next());
-    let available_kib: u64 = available.and_then(|kib| kib.parse().ok()).unwrap_or_default();
-    (available_kib / 1024 / 4).clamp(MIN_MIB, MAX_MIB)
-}
-
 impl<'a> ScratchServer<'a> {
     /// Starts a standalone server, without Galera, on an unpacked backup.
     pub fn start(context: &'a BackupContext, data: &'a PreparedDatadir) -> Result<ScratchServer<'a>> {
@@ -82,7 +72,6 @@ impl<'a> ScratchServer<'a> {
             ("socket", &socket),
             ("pid-file", &socket.with_extension("pid")),
         ];
-        let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
         let process = KillOnDropChild::spawn(
             context
                 .tool_command(program)
@@ -91,7 +80,7 @@ impl<'a> ScratchServer<'a> {
                 .args(["--skip-networking", "--skip-slave-start", "--skip-symbolic-links", "--max-allowed-packet=1G"])
                 // Durability is not needed: after a crash the backup is unpacked again.
                 .args(["--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF"])
-                .arg(format!("--innodb-buffer-pool-size={}M", buffer_pool_mib(&meminfo)))
+                .arg(format!("--innodb-buffer-pool-size={}M", context.scratch_pool_mib()?))
                 .arg("--innodb-buffer-pool-load-at-startup=OFF")
                 // Do not reject table definitions that the cluster has already accepted.
                 .arg("--innodb-strict-mode=OFF")
@@ -247,17 +236,5 @@ fn raise_gtid_counter(server: &mut Conn, sequence: u64) -> mysql::Result<()> {
         Ok(()) => commit_marker_transaction(server),
         Err(mysql::Error::MySqlError(error)) if error.code == ER_WRONG_VALUE_FOR_VAR => Ok(()),
         Err(error) => Err(error),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn buffer_pool_is_a_bounded_share_of_available_memory() {
-        let meminfo = |mib: u64| format!("MemTotal: 99999999 kB\nMemAvailable:   {} kB\n", mib * 1024);
-        assert_eq!([100, 4000, 64_000].map(|mib| buffer_pool_mib(&meminfo(mib))), [128, 1000, 2048]);
-        assert_eq!(buffer_pool_mib(""), 128);
     }
 }

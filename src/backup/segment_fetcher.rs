@@ -9,9 +9,10 @@ use std::path::Path;
 use std::thread::JoinHandle;
 
 use anyhow::{Context, Result, anyhow};
+use host::files::enlarge_pipe_buffer;
 
 use crate::binlog::BINLOG_MAGIC;
-use crate::io_guards::{DiskReserveWriter, enlarge_pipe_buffer};
+use crate::io_guards::DiskReserveWriter;
 use crate::repository::{BackupRepository, CHUNK_BYTES};
 use crate::rules::binlog_chain::BinlogSegment;
 

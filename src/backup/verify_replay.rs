@@ -1,12 +1,16 @@
 //! Replays a backup's archived binlogs as part of its verification, and writes the verification's records.
 
+use std::time::Instant;
+
 use anyhow::{Error, Result};
 use galera::transaction_id::{BinlogCommitId, TransactionId};
 use host::clock;
 
 use crate::binlog_replay::{ReplayFailed, replay_binlogs};
 use crate::context::BackupContext;
-use crate::manifest::{ReplayFailure, ReplayRecord, StoredBackup, VerificationRecord, VerificationResult};
+use crate::manifest::{
+    ReplayFailure, ReplayRecord, ReplayTiming, StoredBackup, VerificationRecord, VerificationResult,
+};
 use crate::output::print_wrapped;
 use crate::prepared_datadir::PreparedDatadir;
 use crate::repository::SegmentUnreadable;
@@ -17,6 +21,7 @@ use crate::rules::recovery_target::{RecoveryTarget, TargetUnreachable};
 pub(crate) struct ReplayOutcome {
     pub replayed_to: BinlogCommitId,
     pub failure: Option<ReplayFailure>,
+    timing: Option<ReplayTiming>,
 }
 
 /// Applies the binlogs from the backup's last commit `start` up to the commit `end`. A fault in the binlogs is an
@@ -29,8 +34,9 @@ pub(crate) fn replay_up_to(
     end: BinlogCommitId,
 ) -> Result<ReplayOutcome> {
     if end.seqno <= start.seqno {
-        return Ok(ReplayOutcome { replayed_to: start, failure: None });
+        return Ok(ReplayOutcome { replayed_to: start, failure: None, timing: None });
     }
+    let started_at = Instant::now();
     let target = RecoveryTarget::Transaction(end.into());
     let point =
         match RestorePoint::resolve(&context.repository, stored.clone(), target, Some(context.spool_dir()), |_| ()) {
@@ -40,7 +46,7 @@ pub(crate) fn replay_up_to(
                 let unreadable = error.downcast_ref::<SegmentUnreadable>().map(|unreadable| unreadable.segment.after);
                 let before = match unreadable.filter(|after| after.seqno < end.seqno) {
                     Some(after) => replay_up_to(context, data, stored, start, after)?,
-                    None => ReplayOutcome { replayed_to: start, failure: None },
+                    None => ReplayOutcome { replayed_to: start, failure: None, timing: None },
                 };
                 return if before.failure.is_some() { Ok(before) } else { classify_failure(error, before.replayed_to) };
             }
@@ -51,7 +57,8 @@ pub(crate) fn replay_up_to(
     if let Some(last) = &point.replay.last_applied {
         print_wrapped(&format!("Applied its binlogs: {} transactions, up to {last}.", point.replay.applied));
     }
-    Ok(ReplayOutcome { replayed_to: end, failure: None })
+    let timing = ReplayTiming { transactions: point.replay.applied, secs: started_at.elapsed().as_secs() + 1 };
+    Ok(ReplayOutcome { replayed_to: end, failure: None, timing: Some(timing) })
 }
 
 /// Converts `error` to an outcome if the binlogs caused it. `replayed_to` is a commit that is known to be applied.
@@ -70,7 +77,7 @@ fn classify_failure(error: Error, mut replayed_to: BinlogCommitId) -> Result<Rep
     } else {
         return Err(error);
     };
-    Ok(ReplayOutcome { replayed_to, failure: Some(failure) })
+    Ok(ReplayOutcome { replayed_to, failure: Some(failure), timing: None })
 }
 
 /// Writes a verification record. Without an `outcome`, it keeps that of the previous replay, so that an interrupted
@@ -85,7 +92,9 @@ pub(crate) fn record_verification(
     let numbers = backups.iter().filter_map(|backup| Some(backup.verification.as_ref()?.sequence_number));
     let sequence_number = numbers.max().unwrap_or(0).saturating_add(1);
     let replay = match outcome {
-        Some(ReplayOutcome { replayed_to, failure }) => Some(ReplayRecord { sequence_number, replayed_to, failure }),
+        Some(ReplayOutcome { replayed_to, failure, timing }) => {
+            Some(ReplayRecord { sequence_number, replayed_to, failure, timing })
+        }
         None => stored.replay().cloned(),
     };
     let member = context.member.instance.clone();

@@ -2,7 +2,6 @@
 
 use std::fmt::{self, Display};
 
-use galera::timestamp::format_duration_ms;
 use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::format_bytes;
 use protocol::rules::restore::{
@@ -19,6 +18,7 @@ use crate::manifest::{BackupManifest, StoredBackup};
 use crate::rules::abandoned_branch::AbandonedBranch;
 use crate::rules::discarded_data::data_discarded_by_restore;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan};
+use crate::rules::restore_duration::RestoreDuration;
 
 /// Description of a pending restore: the backup, the data to be discarded, the disk space and the steps.
 pub struct RestorePreview<'a> {
@@ -28,6 +28,7 @@ pub struct RestorePreview<'a> {
     pub backup: &'a StoredBackup,
     pub target: RecoveryTarget,
     pub replay: &'a ReplayPlan,
+    pub duration: RestoreDuration,
     /// The recovery window that contains the backup.
     pub window: Option<&'a RecoveryWindow>,
     /// A recovery window with the backup's state UUID that ends later than this restore does.
@@ -87,16 +88,10 @@ impl Display for RestorePreview<'_> {
             let warning = if free > needed { "" } else { ": TOO LITTLE" };
             Some(format_labeled_line(&peer.member.name, &format!("{} free{warning}", format_bytes(free))))
         }));
-        let time = backup.verified_restore_secs().map_or("The duration has not been measured.".into(), |seconds| {
-            format!(
-                "At verification, without binlogs, this took {}.",
-                format_duration_ms(seconds.max(1).saturating_mul(1000))
-            )
-        });
         lines.extend([
             "\nWhat happens".into(),
             format_labeled_line("Cluster", &format!("{cluster}, state UUID {}", cluster_state_uuid(peers))),
-            format_labeled_line("First", &format!("{local_name} restores into a staging directory. {time}")),
+            format_labeled_line("First", &format!("{local_name} restores into a staging directory. {}", self.duration)),
             format_labeled_line(
                 "Then",
                 &format!(

@@ -11,6 +11,7 @@ pub mod binlog_chain;
 pub mod coverage;
 pub mod discarded_data;
 pub mod recovery_target;
+pub mod restore_duration;
 pub mod restored_gtids;
 pub mod retention;
 pub mod schedule;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use galera::timestamp::Timestamp;
+use protocol::rules::restore::disk_bytes_for_restore;
 
 use crate::manifest::StoredBackup;
 
@@ -33,4 +34,53 @@ pub fn expired_backups(
         newer().count() >= keep && is_old(backup) && newer().any(is_old) && newer().any(replaces)
     };
     backups.iter().enumerate().filter(is_expired).map(|(_, backup)| backup).collect()
+}
+
+/// The space for backups in a storage of limited size.
+#[derive(Debug, Clone, Copy)]
+pub struct StorageSpace {
+    pub free_bytes: u64,
+    /// Whether this is the member's data disk, which also needs room for a verification.
+    pub is_data_disk: bool,
+}
+
+/// Error for a backup that would not fit even after retention has deleted all that it may.
+#[derive(Debug, PartialEq, Eq)]
+pub struct BackupTooLarge {
+    pub needed_bytes: u64,
+}
+
+/// Returns the oldest backups that must be deleted before their time, so that a backup of `data_bytes` fits. Those that
+/// [`expired_backups`] always keeps are never among them.
+///
+/// On the data disk, a backup that would take the room for a verification replaces one older backup. Their number then
+/// stops growing, but a disk that is full only for a day does not cost them all.
+pub fn backups_to_displace(
+    backups: &[StoredBackup],
+    data_bytes: u64,
+    space: StorageSpace,
+) -> Result<Vec<&StoredBackup>, BackupTooLarge> {
+    let needed_bytes = estimate_stored_bytes(backups.last(), data_bytes);
+    let mut expendable = expired_backups(backups, 1, Duration::ZERO, Timestamp(u64::MAX)).into_iter();
+    let (mut displaced, mut free_bytes) = (Vec::new(), space.free_bytes);
+    while free_bytes < needed_bytes {
+        let oldest = expendable.next().ok_or(BackupTooLarge { needed_bytes })?;
+        free_bytes = free_bytes.saturating_add(oldest.manifest.stored_bytes);
+        displaced.push(oldest);
+    }
+    let prevents_verification = space.is_data_disk && free_bytes - needed_bytes < disk_bytes_for_restore(data_bytes);
+    if prevents_verification && displaced.is_empty() {
+        displaced.extend(expendable.next());
+    }
+    Ok(displaced)
+}
+
+/// Assumes that data compresses as in the previous backup, and any additional data to half its size. Adds 10%.
+fn estimate_stored_bytes(previous: Option<&StoredBackup>, data_bytes: u64) -> u64 {
+    let (known, stored) = previous.map_or((0, 0), |backup| (backup.manifest.data_bytes, backup.manifest.stored_bytes));
+    let bytes = match data_bytes.checked_sub(known) {
+        Some(added) => stored.saturating_add(added / 2),
+        None => (stored as f64 * data_bytes as f64 / known as f64) as u64,
+    };
+    bytes.saturating_add(bytes / 10)
 }

@@ -192,6 +192,49 @@ fn retention_expires_only_replaceable_backups() {
     });
 }
 
+/// Returns backups of 200 bytes of data, each stored in 100.
+fn sized_backups(description: &str) -> Vec<StoredBackup> {
+    let mut backups = stored_backups(description);
+    backups.iter_mut().for_each(|backup| (backup.manifest.data_bytes, backup.manifest.stored_bytes) = (200, 100));
+    backups
+}
+
+#[test]
+fn new_backup_displaces_the_oldest_but_never_the_last_verified() {
+    use super::retention::{StorageSpace, backups_to_displace};
+    let rows = [
+        ("1 2 3*", 200, 110, false, Ok(""), "it fits"),
+        ("1 2 3*", 200, 10, false, Ok("1"), "no more than needed"),
+        ("1 2 3*", 200, 9, false, Ok("1 2"), "several"),
+        ("1* 2 3", 200, 10, false, Ok("2"), "the verified one stays"),
+        ("1* 2 3", 200, 9, false, Err(110), "nothing is deleted in vain"),
+        ("1* 2h*", 200, 100, false, Err(110), "the last one of other data stays"),
+        ("1", 400, 200, false, Err(220), "the data has grown"),
+        ("1", 100, 55, false, Ok(""), "the data has shrunk"),
+        ("1 2 3*", 200, 330, true, Ok(""), "a verification fits too"),
+        ("1 2 3*", 200, 110, true, Ok("1"), "only one for the sake of a verification"),
+    ];
+    check_all_rows(rows, |(all, data_bytes, free_bytes, is_data_disk, expected, case)| {
+        let names = backups_to_displace(&sized_backups(all), data_bytes, StorageSpace { free_bytes, is_data_disk })
+            .map(|found| found.iter().map(|item| &*item.manifest.name).collect::<Vec<_>>().join(" "));
+        assert_eq!(names.as_deref().map_err(|e| e.needed_bytes), expected, "{case}");
+    });
+}
+
+#[test]
+fn restore_duration_includes_the_replay_if_any_verification_measured_one() {
+    use super::restore_duration::RestoreDuration;
+    use crate::manifest::{ReplayRecord, ReplayTiming};
+    for (measured_secs, transactions, replay_secs) in [(20, 0, Some(0)), (20, 5000, Some(100)), (2, 5000, None)] {
+        let mut backups = sized_backups("1* 2");
+        let timing = Some(ReplayTiming { transactions: 1000, secs: measured_secs });
+        backups[0].verification.as_mut().unwrap().replay =
+            Some(ReplayRecord { sequence_number: 1, replayed_to: commit_id(1), failure: None, timing });
+        let expected = RestoreDuration { unpack_secs: Some(1), replay_secs };
+        assert_eq!(RestoreDuration::estimate(&backups, &backups[1], transactions), expected);
+    }
+}
+
 #[test]
 fn replay_follows_the_longest_gapless_segment_path() {
     let forked = BinlogSegment { after: BinlogCommitId { seqno: 7, time: time(70) }, ..segment((7, 12)) };

@@ -14,7 +14,8 @@ use host::program::startup_setup::ensure_disk_mounted;
 use host::random::random_uuid;
 
 use super::{ObjectStorage, ObjectUpload};
-use crate::io_guards::{ensure_disk_reserve, run_with_stall_timeout};
+use crate::io_guards::{bytes_above_disk_reserve, ensure_disk_reserve, run_with_stall_timeout};
+use crate::rules::retention::StorageSpace;
 
 #[derive(Debug, Clone)]
 pub struct DirectoryStorage {
@@ -80,6 +81,20 @@ impl ObjectStorage for DirectoryStorage {
             key: key.to_owned(),
             unsynced_bytes: 0,
         }))
+    }
+
+    fn space(&self) -> Result<Option<StorageSpace>> {
+        let member_dir = self.member_dir.clone();
+        self.with_path("", move |root| {
+            let dir = root.ancestors().find(|dir| dir.exists()).context("no parent directory exists")?;
+            if fs::metadata(dir)?.dev() == fs::metadata(&member_dir)?.dev() {
+                return Ok(Some(StorageSpace { free_bytes: bytes_above_disk_reserve(dir)?, is_data_disk: true }));
+            }
+            // Some network file systems report no size at all.
+            let disk = nix::sys::statvfs::statvfs(dir).ok().filter(|disk| disk.blocks() > 0);
+            let free_bytes = disk.map(|disk| disk.blocks_available().saturating_mul(disk.fragment_size()));
+            Ok(free_bytes.map(|free_bytes| StorageSpace { free_bytes, is_data_disk: false }))
+        })
     }
 
     fn remove(&self, key: &str) -> Result<()> {

@@ -13,6 +13,8 @@ pub use self::cloud::{Bucket, CloudStorage};
 pub use self::directory::DirectoryStorage;
 use anyhow::Result;
 
+use crate::rules::retention::StorageSpace;
+
 /// Time after which a series of deletions is abandoned if none succeeds. Without this limit, unreachable storage would
 /// take one timeout for each of thousands of objects.
 const DELETION_STALL_TIMEOUT: Duration = Duration::from_secs(300);
@@ -23,6 +25,10 @@ pub(crate) trait ObjectStorage: Display + Send + Sync {
     fn open(&self, key: &str) -> Result<Box<dyn Read + Send>>;
     /// Starts writing an object. `expected_bytes` is an approximate upper bound for its size.
     fn create(&self, key: &str, expected_bytes: u64) -> Result<Box<dyn ObjectUpload>>;
+    /// Returns `None` if the storage has no known limit.
+    fn space(&self) -> Result<Option<StorageSpace>> {
+        Ok(None)
+    }
     /// Deletes an object. Succeeds if the object does not exist.
     fn remove(&self, key: &str) -> Result<()>;
     /// Deletes objects like [`Self::remove`], in any order and with as few requests as the storage allows. An

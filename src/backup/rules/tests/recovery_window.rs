@@ -47,7 +47,7 @@ fn backups(all: &str) -> Vec<StoredBackup> {
             };
             let sequence_number = number.parse().unwrap_or(manifest.sequence_number);
             stored.verification.as_mut().unwrap().replay =
-                Some(ReplayRecord { sequence_number, replayed_to: commit_id(to), failure });
+                Some(ReplayRecord { sequence_number, replayed_to: commit_id(to), failure, timing: None });
         }
         stored
     };

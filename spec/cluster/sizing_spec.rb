@@ -8,7 +8,7 @@ RSpec.describe 'the default sizes', type: :cluster do
   ClusterSpec.with_lab_and_client(self, 'sizing', ops: [], memory: 512)
 
   def wait_sizes(text) = wait("status to show #{text}") { ctl(0, 'status').text.include?("Sizes: #{text}") }
-  def table_files = lab.members.map { |member| lab.exec(member, 'stat', '-c', '%i %W', data_path(member, 'ledger/entries.ibd')).out }
+  def sst_counts = lab.members.map { |member| log(member, Lab::LogTail::SERVER).scan('Proceeding with SST').size }
 
   def write_mib(mib)
     rows(writer = current_writer, 'CREATE TABLE IF NOT EXISTS ledger.bulk (id INT PRIMARY KEY, content LONGBLOB)')
@@ -26,16 +26,15 @@ RSpec.describe 'the default sizes', type: :cluster do
 
   it 'grow with the VM and the disk in a rolling deploy' do
     write_mib(160)
-    without_outage('larger VMs') { lab.deploy(memory: 1024, disk: 4000, recreate: true) }
+    expect { without_outage('larger VMs') { lab.deploy(memory: 1024, disk: 4000, recreate: true) } }.not_to(change { sst_counts })
     wait_sizes('buffer pool 512 MiB, redo log 128 MiB, gcache 200 MiB, 256 connections')
-    expect(lab.members.map { |member| log(member, Lab::LogTail::SERVER).include?('Proceeding with SST') }).to all(be(false))
   end
 
   it 'yield to properties, and shrink without an SST' do
     sizes = { 'innodb_buffer_pool_size' => '64M', 'innodb_log_file_size' => '32M', 'gcache_size' => '16M', 'max_connections' => 70,
               'additional_my_cnf.mysqld.table_open_cache' => 500 }
     properties = lab.properties.merge(sizes.transform_keys { |name| "mariadb.#{name}" })
-    expect { without_outage('smaller sizes') { lab.deploy(properties: properties) } }.not_to(change { table_files })
+    expect { without_outage('smaller sizes') { lab.deploy(properties: properties) } }.not_to(change { sst_counts })
     wait_sizes('buffer pool 64 MiB, redo log 32 MiB, gcache 16 MiB, 70 connections, 500 open tables')
   end
 

@@ -153,10 +153,12 @@ pub fn sst_script_reports_ist(log: &str) -> bool {
     ["received from donor: Running IST", "IST completed on joiner"].iter().any(|marker| log.contains(marker))
 }
 
-/// Returns an opaque value that changes whenever Galera logs IST progress.
-pub fn ist_progress_counter(log: &str) -> u64 {
-    let last = log.lines().rev().find(|line| line.contains("Receiving IST"));
-    let digits = last.and_then(|line| line.split_once("Receiving IST")).map(|(_, rest)| rest).unwrap_or_default();
+/// Returns an opaque value that changes whenever Galera logs the progress of an IST or of its gcache scan. Scanning the
+/// unused part of a large gcache takes many seconds without any disk I/O.
+pub fn logged_progress_counter(log: &str) -> u64 {
+    let last =
+        log.lines().rev().find_map(|line| line.split_once("Receiving IST").or(line.split_once("GCache::RingBuffer")));
+    let digits = last.map(|(_, rest)| rest).unwrap_or_default();
     digits.bytes().filter(u8::is_ascii_digit).fold(0, |n, d| n.wrapping_mul(10).wrapping_add(u64::from(d - b'0')))
 }
 
@@ -831,7 +833,8 @@ mod tests {
         let line = |clock, done| format!("{clock} WSREP: Receiving IST... {done}.0% ({done}/100 events) complete.\n");
         let before = line("9:00:00", 40);
         let progressed =
-            |next: String| ist_progress_counter(&format!("{before}{next}")) != ist_progress_counter(&before);
+            |next: String| logged_progress_counter(&format!("{before}{next}")) != logged_progress_counter(&before);
+        assert!(progressed("WSREP: GCache::RingBuffer initial scan... 25.0% (50/200 bytes) complete.\n".into()));
         assert!(progressed(line("9:00:10", 41)));
         assert!(!progressed(line("9:00:10", 40)), "a new timestamp is not progress");
     }

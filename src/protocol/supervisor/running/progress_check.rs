@@ -3,7 +3,7 @@
 
 use galera::log_markers::{
     detect_transfer_kind, has_received_sst, is_donor_selected, is_in_primary_component, is_state_transfer_required,
-    is_synced_but_not_accepting_clients, is_waiting_for_donor, ist_progress_counter, sst_script_reports_ist,
+    is_synced_but_not_accepting_clients, is_waiting_for_donor, logged_progress_counter, sst_script_reports_ist,
 };
 use galera::wsrep::WsrepLocalState;
 use serde_json::json;
@@ -73,7 +73,7 @@ impl Supervisor {
                 sql_reports_joining: server.has_local_state(WsrepLocalState::Joining),
                 client_port_closed: sample.is_client_port_closed,
                 synced_but_not_ready: is_synced_but_not_accepting_clients(log),
-                work_done: work_done.wrapping_add(ist_progress_counter(log)),
+                work_done: work_done.wrapping_add(logged_progress_counter(log)),
             };
             server.startup_watchdog.record_sample(startup_sample, self.now);
             self.persist_incoming_transfer(&sample.local);

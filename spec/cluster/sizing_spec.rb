@@ -24,6 +24,14 @@ RSpec.describe 'the default sizes', type: :cluster do
     expect(current_writer).not_to eq(writer)
   end
 
+  it 'let a full member donate an SST' do
+    joiner = (lab.members - [current_writer]).last
+    lab.stop(joiner)
+    expect(lab.exec(joiner, 'rm', '-r', '/var/vcap/store/mariadb')).to be_ok
+    (lab.members - [joiner]).each { |donor| expect { 130.times { connect(donor) } }.to raise_error(Lab::Connection::Lost, /1040/) }
+    expect { lab.start(joiner) }.to change { sst_counts.sum }.by(1)
+  end
+
   it 'grow with the VM and the disk in a rolling deploy' do
     write_mib(160)
     expect { without_outage('larger VMs') { lab.deploy(memory: 1024, disk: 4000, recreate: true) } }.not_to(change { sst_counts })

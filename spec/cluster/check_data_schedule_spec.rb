@@ -58,7 +58,7 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     checkpoint = state.call(0, 'data-check-checkpoint.json')
     wait('a checkpoint inside the table') { File.exist?(checkpoint) && File.read(checkpoint).match?(/visits.*last_key/) }
 
-    rows(2, 'SET SESSION wsrep_on = OFF; UPDATE shop.visits SET n = 1 WHERE id IN (1, 60000)')
+    rows(2, 'SET SESSION wsrep_on = OFF, sql_log_bin = OFF; UPDATE shop.visits SET n = 1 WHERE id IN (1, 60000)')
     lab.restart(1)
     wait('the check to resume') { agent_log(0).include?('from=shop.visits') }
     lab.monit(0, 'restart', 'galera-agent')

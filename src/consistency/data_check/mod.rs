@@ -143,7 +143,7 @@ pub fn run_data_check(
     let totals = std::mem::take(&mut session.progress.checkpoint).totals;
     session.report_progress();
 
-    let summary = summarize(totals, options, session.progress.elapsed);
+    let summary = summarize(totals, options);
     if options.trigger != CheckTrigger::Recheck {
         session.store(None, Some(summary.clone()));
     }
@@ -221,11 +221,11 @@ fn store_table_result(session: &mut CheckSession, report: TableReport, known: &B
     TableReport { outcome: TableOutcome::Incomplete { reason }, ..report }
 }
 
-fn summarize(totals: CheckTotals, options: &CheckOptions, elapsed: Duration) -> DataCheckSummary {
-    let CheckTotals { checked_tables, checked_rows, differing_tables, incomplete_tables } = totals;
+fn summarize(totals: CheckTotals, options: &CheckOptions) -> DataCheckSummary {
+    let CheckTotals { checked_tables, checked_rows, differing_tables, incomplete_tables, duration } = totals;
     DataCheckSummary {
         finished_at: host::clock::now(),
-        duration_secs: elapsed.as_secs(),
+        duration_secs: duration.as_secs(),
         scope: options.describe_scope(),
         checked_tables,
         checked_rows,

@@ -49,6 +49,7 @@ pub(super) struct CheckTotals {
     pub checked_rows: u64,
     pub differing_tables: u64,
     pub incomplete_tables: u64,
+    pub duration: Duration,
 }
 
 impl CheckTotals {

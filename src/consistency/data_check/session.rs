@@ -122,7 +122,8 @@ impl<'a> CheckSession<'a> {
     }
 
     pub fn report_progress(&mut self) {
-        self.progress.elapsed = self.started_at.elapsed();
+        let previous = std::mem::replace(&mut self.progress.elapsed, self.started_at.elapsed());
+        self.progress.checkpoint.totals.duration += self.progress.elapsed.saturating_sub(previous);
         (self.on_progress)(&self.progress);
     }
 

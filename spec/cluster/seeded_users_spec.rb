@@ -8,7 +8,7 @@ RSpec.describe 'seeded users', type: :cluster do
   users = { 'metrics' => reader, 'login' => { 'role' => 'minimal', 'password' => 'x' }, 'former' => { 'role' => 'admin', 'password' => 'x' } }
   log_everything = { 'general_log' => 1, 'general_log_file' => '/var/vcap/sys/log/mariadb/general.txt', 'slow_query_log' => 1,
                  'slow_query_log_file' => '/var/vcap/sys/log/mariadb/slow.txt', 'long_query_time' => 0 }
-  databases = ['a', { 'name' => 'b', 'collation' => 'utf8mb4_bin' }, { 'name' => 'c', 'character_set' => 'latin1' }]
+  databases = ['a', { 'name' => 'b', 'collation' => 'utf8mb4_bin' }, { 'name' => 'c', 'character_set' => 'latin1', 'collation' => 'latin1_swedish_ci' }]
   properties = { 'mariadb.seeded_users' => users, 'mariadb.seeded_databases' => databases, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } }
   ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::MINIMAL, properties: properties)
 

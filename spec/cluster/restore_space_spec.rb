@@ -37,7 +37,8 @@ RSpec.describe "backups on a member's disk that is short of space", type: :clust
     second = take_backup(2)
     with_room(20) { expect(status_and_error(backup(2, 'take'))).to match([1, /the backup needs about .* has room for/]) }
     expect(stored_names).to eq([verified, second])
-    third = take_backup(2)
-    with_room(20) { expect([verified, third, take_backup(2)]).to eq(stored_names) }
+    take_backup(2)
+    # One makes room for the new backup, and another for its verification.
+    with_room(20) { expect([verified, take_backup(2)]).to eq(stored_names) }
   end
 end

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use galera::timestamp::Timestamp;
 use host::clock;
 use host::files::enlarge_pipe_buffer;
@@ -36,10 +36,10 @@ use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
 use crate::mariabackup_log::{self, MariabackupSummary};
 use crate::output::{print_backup_removed, print_wrapped};
-use crate::prepared_datadir::wait_for_mariabackup;
+use crate::prepared_datadir::{staging_bytes, wait_for_mariabackup};
 use crate::repository::data_object_key;
 use crate::rules::binlog_chain::last_commit_in_chain;
-use crate::rules::retention::{BackupTooLarge, backups_to_displace, expired_backups};
+use crate::rules::retention::{backups_to_displace, estimate_stored_bytes, expendable_backups, expired_backups};
 use crate::rules::task_assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::run_or_follow_task::run_or_follow_task;
 use crate::server_settings::query_server_settings;
@@ -101,6 +101,7 @@ pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) 
         ));
         if !is_restore_running(&context.poll_members()) {
             prune_errors.extend(remove_expired_backups(context));
+            prune_errors.extend(keep_room_for_verification(context, &backup).err());
             prune_errors.extend(context.repository.prune_binlogs().err());
         }
         report_prune_errors(context, &prune_errors)
@@ -138,20 +139,40 @@ fn make_room(context: &BackupContext) -> Result<()> {
     let Some(space) = repository.space()? else { return Ok(()) };
     let backups = repository.inventory_for_writing()?.backups;
     let data_bytes = DataDir::new(&context.member.mariadb.data_dir).estimate_sst_size_bytes()?;
-    let displaced = backups_to_displace(&backups, data_bytes, space).map_err(|BackupTooLarge { needed_bytes }| {
-        anyhow!(
+    let needed_bytes = estimate_stored_bytes(backups.last(), data_bytes);
+    let Some(missing_bytes @ 1..) = needed_bytes.checked_sub(space.free_bytes) else { return Ok(()) };
+    let Some(displaced) = backups_to_displace(&backups, &repository.segments_with_sizes()?, missing_bytes) else {
+        bail!(
             "the backup needs about {}, but {repository} has room for {}, and deleting older backups would not free \
              enough. Free some space, or enlarge the disk",
             format_bytes(needed_bytes),
             format_bytes(space.free_bytes)
         )
-    })?;
-    for StoredBackup { manifest, .. } in displaced {
-        let is_in_use = is_restore_running(&context.poll_members());
-        ensure!(!is_in_use, "{repository} is short of space, and no backup is deleted while a restore is running");
-        repository.remove_backup(&manifest.name)?;
-        print_wrapped(&format!("Warning: removed {} early, because {repository} is short of space.", manifest.name));
+    };
+    let is_in_use = is_restore_running(&context.poll_members());
+    ensure!(!is_in_use, "{repository} is short of space, and no backup is deleted while a restore is running");
+    // If the binlogs cannot be pruned, this fails before any backup is deleted in vain.
+    repository.prune_binlogs()?;
+    displaced.into_iter().try_for_each(|backup| remove_backup_early(context, backup))?;
+    repository.prune_binlogs()
+}
+
+/// Deletes one old backup if the backups on the data disk leave no room to verify `newest`. Their number then stops
+/// growing, but a disk that is full only for a day does not cost them all.
+fn keep_room_for_verification(context: &BackupContext, newest: &BackupManifest) -> Result<()> {
+    let needed_bytes = staging_bytes(context, newest)?;
+    if context.repository.space()?.is_some_and(|space| space.is_data_disk && space.free_bytes < needed_bytes)
+        && let Some(oldest) = expendable_backups(&context.repository.inventory()?.backups).first()
+    {
+        remove_backup_early(context, oldest)?;
     }
+    Ok(())
+}
+
+fn remove_backup_early(context: &BackupContext, backup: &StoredBackup) -> Result<()> {
+    let (repository, name) = (&context.repository, &backup.manifest.name);
+    repository.remove_backup(name)?;
+    print_wrapped(&format!("Warning: removed {name} early, because {repository} is short of space."));
     Ok(())
 }
 

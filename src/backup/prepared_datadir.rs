@@ -13,12 +13,11 @@ use anyhow::{Context, Result, bail, ensure};
 use host::files::enlarge_pipe_buffer;
 use host::mariadbd;
 use host::mariadbd::datadir::RESTORE_DIR_SUFFIX;
-use host::observe::free_disk_bytes;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::rules::restore::disk_bytes_for_restore;
 
 use crate::context::BackupContext;
-use crate::io_guards::{KillOnDropChild, ensure_disk_reserve, run_with_stall_timeout};
+use crate::io_guards::{KillOnDropChild, bytes_above_disk_reserve, ensure_disk_reserve, run_with_stall_timeout};
 use crate::manifest::BackupManifest;
 use crate::mariabackup_log::{MariabackupSummary, parse_summary};
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
@@ -115,15 +114,22 @@ fn remove_dir_atomically(dir: &Path) -> std::io::Result<()> {
     if dir.exists() { fs::rename(dir, &renamed).and_then(|()| fs::remove_dir_all(&renamed)) } else { Ok(()) }
 }
 
+/// Returns the disk space for an unpacked backup, including the redo log that a scratch server creates.
+pub(crate) fn staging_bytes(context: &BackupContext, backup: &BackupManifest) -> Result<u64> {
+    Ok(disk_bytes_for_restore(backup.data_bytes).saturating_add(context.member.mariadb.sizing.redo_log_bytes()?))
+}
+
 /// Unpacks a backup into the staging directory and applies its redo log with `mariadb-backup --prepare`.
 pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) -> Result<PreparedDatadir> {
     ensure_same_release_series(context, backup)?;
     remove_scratch_server_and_staging_dir(context)?;
-    let (free, needed) = (
-        free_disk_bytes(&context.member.paths.state_dir).unwrap_or(u64::MAX),
-        disk_bytes_for_restore(backup.data_bytes),
+    let (free, needed) = (bytes_above_disk_reserve(&context.member.paths.state_dir)?, staging_bytes(context, backup)?);
+    ensure!(
+        free > needed,
+        "this member's disk has {} MiB free above its reserve, but the data needs {} MiB",
+        free >> 20,
+        needed >> 20
     );
-    ensure!(free > needed, "this member's disk has {} MiB free, but the data needs {} MiB", free >> 20, needed >> 20);
     let mut data = PreparedDatadir::create(context)?;
     extract_mbstream(context, backup, &data)?;
     let options = context.with_tool_file_access(|| filter_backup_cnf(&data.path.join(BACKUP_CNF_FILE)));

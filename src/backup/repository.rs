@@ -34,8 +34,7 @@ use crate::encryption::EncryptionKeys;
 use crate::hashing_stream::HashingStream;
 use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord};
 use crate::rules::binlog_chain::{BinlogSegment, is_segment_expired};
-use crate::rules::retention::StorageSpace;
-use crate::storage::ObjectStorage;
+use crate::storage::{ObjectStorage, StorageSpace};
 
 /// Buffer size for reading and writing backup data.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
@@ -179,6 +178,13 @@ impl BackupRepository {
 
     pub(crate) fn space(&self) -> Result<Option<StorageSpace>> {
         self.storage.space().with_context(|| format!("could not check the free space of {self}"))
+    }
+
+    /// Lists the binlog segments, each with the bytes of [space](Self::space) that it takes.
+    pub(crate) fn segments_with_sizes(&self) -> Result<Vec<(BinlogSegment, u64)>> {
+        let with_size = |segment| self.storage.used_bytes(&segment_object_key(&segment)).map(|bytes| (segment, bytes));
+        let sizes: Result<_> = self.list_segments(None)?.into_iter().map(with_size).collect();
+        sizes.with_context(|| format!("could not measure the binlogs in {self}"))
     }
 
     fn display_path(&self, key: &str) -> String {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use galera::timestamp::Timestamp;
-use protocol::rules::restore::disk_bytes_for_restore;
 
+use super::binlog_chain::{BinlogSegment, is_segment_expired};
 use crate::manifest::StoredBackup;
 
 /// Returns whether `time` is so far ahead of `now` that one of the two clocks must be wrong.
@@ -36,47 +36,32 @@ pub fn expired_backups(
     backups.iter().enumerate().filter(is_expired).map(|(_, backup)| backup).collect()
 }
 
-/// The space for backups in a storage of limited size.
-#[derive(Debug, Clone, Copy)]
-pub struct StorageSpace {
-    pub free_bytes: u64,
-    /// Whether this is the member's data disk, which also needs room for a verification.
-    pub is_data_disk: bool,
+/// Returns the backups that may be deleted before their time for lack of space, oldest first.
+pub fn expendable_backups(backups: &[StoredBackup]) -> Vec<&StoredBackup> {
+    expired_backups(backups, 1, Duration::ZERO, Timestamp(u64::MAX))
 }
 
-/// Error for a backup that would not fit even after retention has deleted all that it may.
-#[derive(Debug, PartialEq, Eq)]
-pub struct BackupTooLarge {
-    pub needed_bytes: u64,
+/// Returns the fewest [expendable](expendable_backups) backups that free `missing_bytes`, together with the binlog
+/// segments that only they need; `None` if all would not be enough. `segments` has the stored size of each segment.
+pub fn backups_to_displace<'a>(
+    backups: &'a [StoredBackup],
+    segments: &[(BinlogSegment, u64)],
+    missing_bytes: u64,
+) -> Option<Vec<&'a StoredBackup>> {
+    let frees_enough = |displaced: &&[&StoredBackup]| {
+        let remaining: Vec<_> = backups.iter().filter(|backup| !displaced.contains(backup)).cloned().collect();
+        let binlogs =
+            segments.iter().filter(|(segment, _)| is_segment_expired(&remaining, segment)).map(|(_, bytes)| *bytes);
+        displaced.iter().map(|backup| backup.manifest.stored_bytes).chain(binlogs).sum::<u64>() >= missing_bytes
+    };
+    let expendable = expendable_backups(backups);
+    (0..=expendable.len()).filter_map(|count| expendable.get(..count)).find(frees_enough).map(<[_]>::to_vec)
 }
 
-/// Returns the oldest backups that must be deleted before their time, so that a backup of `data_bytes` fits. Those that
-/// [`expired_backups`] always keeps are never among them.
+/// Estimates the size of a new backup.
 ///
-/// On the data disk, a backup that would take the room for a verification replaces one older backup. Their number then
-/// stops growing, but a disk that is full only for a day does not cost them all.
-pub fn backups_to_displace(
-    backups: &[StoredBackup],
-    data_bytes: u64,
-    space: StorageSpace,
-) -> Result<Vec<&StoredBackup>, BackupTooLarge> {
-    let needed_bytes = estimate_stored_bytes(backups.last(), data_bytes);
-    let mut expendable = expired_backups(backups, 1, Duration::ZERO, Timestamp(u64::MAX)).into_iter();
-    let (mut displaced, mut free_bytes) = (Vec::new(), space.free_bytes);
-    while free_bytes < needed_bytes {
-        let oldest = expendable.next().ok_or(BackupTooLarge { needed_bytes })?;
-        free_bytes = free_bytes.saturating_add(oldest.manifest.stored_bytes);
-        displaced.push(oldest);
-    }
-    let prevents_verification = space.is_data_disk && free_bytes - needed_bytes < disk_bytes_for_restore(data_bytes);
-    if prevents_verification && displaced.is_empty() {
-        displaced.extend(expendable.next());
-    }
-    Ok(displaced)
-}
-
 /// Assumes that data compresses as in the previous backup, and any additional data to half its size. Adds 10%.
-fn estimate_stored_bytes(previous: Option<&StoredBackup>, data_bytes: u64) -> u64 {
+pub fn estimate_stored_bytes(previous: Option<&StoredBackup>, data_bytes: u64) -> u64 {
     let (known, stored) = previous.map_or((0, 0), |backup| (backup.manifest.data_bytes, backup.manifest.stored_bytes));
     let bytes = match data_bytes.checked_sub(known) {
         Some(added) => stored.saturating_add(added / 2),

@@ -13,9 +13,8 @@ use anyhow::{Context, Result};
 use host::program::startup_setup::ensure_disk_mounted;
 use host::random::random_uuid;
 
-use super::{ObjectStorage, ObjectUpload};
+use super::{ObjectStorage, ObjectUpload, StorageSpace};
 use crate::io_guards::{bytes_above_disk_reserve, ensure_disk_reserve, run_with_stall_timeout};
-use crate::rules::retention::StorageSpace;
 
 #[derive(Debug, Clone)]
 pub struct DirectoryStorage {
@@ -95,6 +94,10 @@ impl ObjectStorage for DirectoryStorage {
             let free_bytes = disk.map(|disk| disk.blocks_available().saturating_mul(disk.fragment_size()));
             Ok(free_bytes.map(|free_bytes| StorageSpace { free_bytes, is_data_disk: false }))
         })
+    }
+
+    fn used_bytes(&self, key: &str) -> Result<u64> {
+        self.with_path(key, |path| Ok(fs::symlink_metadata(path)?.len()))
     }
 
     fn remove(&self, key: &str) -> Result<()> {

@@ -13,11 +13,17 @@ pub use self::cloud::{Bucket, CloudStorage};
 pub use self::directory::DirectoryStorage;
 use anyhow::Result;
 
-use crate::rules::retention::StorageSpace;
-
 /// Time after which a series of deletions is abandoned if none succeeds. Without this limit, unreachable storage would
 /// take one timeout for each of thousands of objects.
 const DELETION_STALL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The space for backups in a storage of limited size.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct StorageSpace {
+    pub free_bytes: u64,
+    /// Whether this is the member's data disk, which also needs room for a verification.
+    pub is_data_disk: bool,
+}
 
 pub(crate) trait ObjectStorage: Display + Send + Sync {
     /// Lists the keys of all objects under `dir`, recursively.
@@ -28,6 +34,10 @@ pub(crate) trait ObjectStorage: Display + Send + Sync {
     /// Returns `None` if the storage has no known limit.
     fn space(&self) -> Result<Option<StorageSpace>> {
         Ok(None)
+    }
+    /// Returns how much of the limited [space](Self::space) an object takes.
+    fn used_bytes(&self, _key: &str) -> Result<u64> {
+        Ok(0)
     }
     /// Deletes an object. Succeeds if the object does not exist.
     fn remove(&self, key: &str) -> Result<()>;

@@ -58,9 +58,13 @@ impl SizingConfig {
         self.redo_log_mib.unwrap_or((self.buffer_pool_mib(memory) / 4).min(disk_share).clamp(64, 4096))
     }
 
+    pub fn redo_log_bytes(&self) -> Result<u64> {
+        Ok(self.redo_log_mib(VmMemory::read()?) << 20)
+    }
+
     /// Returns the disk space that a new data directory needs for the redo log and the gcache.
     pub fn log_bytes(&self) -> Result<u64> {
-        Ok(self.redo_log_mib(VmMemory::read()?).saturating_add(self.gcache_mib).saturating_mul(1 << 20))
+        Ok(self.redo_log_bytes()?.saturating_add(self.gcache_mib << 20))
     }
 
     /// Returns the buffer pool size for a backup tool or temporary server that runs next to the member's server. That

@@ -318,17 +318,16 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     wait('the table everywhere') { lab.members.all? { |i| lab.sql(i, 'SELECT * FROM ledger.vote').ok? } }
     # The others lack the table, so the member that acknowledges the write loses the inconsistency vote.
     [1, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; DROP TABLE ledger.vote') }
+    Process.kill('STOP', *lab.vm(0).processes('galera-start').map(&:to_i))
     lab.sql(0, 'INSERT INTO ledger.vote VALUES (1)')
     wait('the vote') { log(0, 'mariadb/mariadb.err.log').match?(/inconsistent with group\. Leaving|Inconsistent by consensus|Inconsistency detected/) }
     lab.power_off(0)
     lab.power_on(0)
-    lab.start(0, await: false)
-    wait_detail('mysql/0', /voted this member out as inconsistent/)
-    expect(lab.exec(0, 'ls', data_path(0, 'ledger')).out).to include('vote.ibd')
-    expect(ctl(0, 'rejoin', '--abandon-data')).to be_ok
+    # A client could have forged the vote in the error log. The zeroed grastate.dat is enough to quarantine the data.
     wait_healthy
-    expect(lab.exec(0, 'sh', '-c', 'ls -d /var/vcap/store/mariadb/data.abandoned-*').out).not_to be_empty
-    lab.exec(0, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.abandoned-*')
+    expect(Dir[lab.vm(0).store('mariadb/data.quarantined-*/ledger/vote.ibd')].size).to eq(1)
+    expect(wait_warning('DataQuarantined')).to include('mysql/0')
+    lab.exec(0, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.quarantined-*')
     expect_nothing_lost
   end
 

@@ -17,7 +17,16 @@
       innodb_buffer_pool_size_percent: 50
       # Without REQUIRED_PRIMARY_KEY, because UAA's and Cloud Controller's migrations create tables without one.
       additional_my_cnf: {mysqld: {wsrep_mode: 'STRICT_REPLICATION,DISALLOW_LOCAL_GTID'}}
-      seeded_databases: [cloud_controller, credhub, diego, locket, network_connectivity, network_policy, routing-api, uaa]
+      seeded_databases:
+      - cloud_controller
+      - credhub
+      - diego
+      - locket
+      - network_connectivity
+      - network_policy
+      - routing-api
+      # UAA's migration 4.103 gives the columns of a foreign key this collation, which MariaDB allows only if they already have it.
+      - {name: uaa, character_set: utf8mb4, collation: utf8mb4_unicode_520_ci}
       seeded_users:
         cloud_controller: {role: schema, databases: [cloud_controller], may_create: [views], password: ((cc_database_password))}
         credhub: {role: schema, databases: [credhub], password: ((credhub_database_password))}

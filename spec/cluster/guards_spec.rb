@@ -1,12 +1,14 @@
 # frozen_string_literal: true
 
+require_relative 'support/cloud_foundry'
 require_relative 'support/cluster_helpers'
 require_relative 'support/guide_page'
 
 # What an application, or anyone on its network, cannot do to a cluster with the default manifest.
 RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster do
   app = { 'role' => 'schema', 'databases' => ['shop'], 'password' => 'secret' }
-  properties = { 'mariadb.seeded_databases' => ['shop'], 'mariadb.seeded_users.app' => app, 'mariadb.event_scheduler' => true }
+  properties = { 'mariadb.seeded_databases' => ['shop', *CloudFoundry::DATABASES], 'mariadb.seeded_users.app' => app, **CloudFoundry::USER_PROPERTIES,
+                 'mariadb.event_scheduler' => true }
   ClusterSpec.with_lab(self, 'guards', rebuild_on_failure: false, ops: ClusterSpec::DEFAULT, properties: properties)
 
   def writer = wait('a writer') { lab.members.find { |i| lab.sql(i, 'SELECT @@read_only').out == "0\n" } }
@@ -30,6 +32,21 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     statements = ['CREATE TABLE items (id INT PRIMARY KEY)', 'CREATE VIEW v AS SELECT 1', 'CREATE PROCEDURE p() DO 1', 'CREATE TRIGGER g BEFORE INSERT ON items FOR EACH ROW DO 1']
     expect(statements.map { |statement| error_of(statement) }).to eq([nil, 1142, 1044, 1142])
     expect(on_each_member('SHOW TRIGGERS FROM shop')).to all(be_empty)
+  end
+
+  it "allow what Cloud Foundry's migrations do, with the settings of its ops file", :gate do
+    migrations = {
+      'uaa' => 'CREATE TABLE parent (id CHAR(36) PRIMARY KEY); CREATE TABLE child (id CHAR(36) PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id)); ' \
+               'SET foreign_key_checks = 0; ALTER TABLE parent MODIFY id CHAR(36) COLLATE utf8mb4_unicode_520_ci',
+      'cloud_controller' => 'CREATE TABLE t (id INT); ALTER TABLE t ADD PRIMARY KEY (id); CREATE VIEW v AS SELECT id FROM t; DROP VIEW v',
+      'network_policy' => 'CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, UNIQUE u (a, b)); CREATE PROCEDURE p() ALTER TABLE t DROP INDEX u; CALL p(); DROP PROCEDURE p'
+    }
+    without_guards(keep: CloudFoundry::MY_CNF.dig('mysqld', 'wsrep_mode')) do
+      migrations.each { |name, statements| expect(lab.exec(writer, *client(name), name, stdin: statements)).to have_attributes(ok?: true, err: '') }
+    end
+    expect(on_each_member("SHOW INDEX FROM network_policy.t WHERE key_name = 'u'")).to all(be_empty)
+    # No setting helps older policy servers, which expect an inline REFERENCES clause to be ignored.
+    expect(error_of('CREATE TABLE tree (id INT PRIMARY KEY, a INT REFERENCES tree (id), b INT, UNIQUE u (a, b)); ALTER TABLE tree DROP INDEX u')).to eq(1553)
   end
 
   it 'revoke the privileges of a role that is lowered' do

@@ -64,10 +64,10 @@ module ClusterSpec
     result.out.lines.map { |l| l.chomp.split("\t") }
   end
 
-  # Turns the guard settings off while the block sets up something that they refuse.
-  def without_guards(members = lab.members)
+  # Turns the guard settings off, except the flags in `keep`, while the block sets up something that they refuse.
+  def without_guards(members = lab.members, keep: '')
     mode = value(members.first, 'SELECT @@wsrep_mode')
-    members.each { |i| rows(i, "SET GLOBAL wsrep_mode = ''") }
+    members.each { |i| rows(i, "SET GLOBAL wsrep_mode = '#{keep}'") }
     yield.tap { members.each { |i| rows(i, "SET wsrep_sync_wait = 1; SELECT 1; SET GLOBAL wsrep_mode = '#{mode}'") } }
   end
 

@@ -1,0 +1,23 @@
+import com.zaxxer.hikari.HikariDataSource;
+import java.sql.SQLException;
+import java.util.Scanner;
+import java.util.function.Predicate;
+
+class Client {
+    public static void main(String[] arguments) {
+        // EXAMPLE
+
+        for (var input = new Scanner(System.in); input.hasNextLine(); ) {
+            var sql = input.nextLine();
+            try (var connection = pool.getConnection(); var statement = connection.createStatement()) {
+                connection.setAutoCommit(false);
+                statement.execute(sql);
+                connection.commit();
+                System.out.println("ok");
+            } catch (SQLException error) {
+                var kind = isDisconnect.test(error) ? "disconnect" : error.getErrorCode();
+                System.out.println((kind + " " + error + " " + error.getCause()).replace('\n', ' '));
+            }
+        }
+    }
+}

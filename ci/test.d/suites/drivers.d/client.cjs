@@ -1,0 +1,18 @@
+const fs = require('node:fs');
+const readline = require('node:readline');
+const mysql = require('mysql2/promise');
+
+// EXAMPLE
+
+readline.createInterface({ input: process.stdin }).on('line', async (statement) => {
+  let connection;
+  try {
+    connection = await pool.getConnection();
+    for (const sql of ['BEGIN', statement, 'COMMIT']) await connection.query({ sql, timeout: 15000 });
+    connection.release();
+    console.log('ok');
+  } catch (error) {
+    connection?.destroy();
+    console.log(isDisconnect(error) ? 'disconnect' : String(error.errno), error.message);
+  }
+}).on('close', () => pool.end());

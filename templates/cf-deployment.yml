@@ -13,8 +13,6 @@
       port: 13306
       # The same limit as in cf-deployment, because each cell keeps its own connections.
       max_connections: 5000
-      # The same as in pxc-release.
-      innodb_buffer_pool_size_percent: 50
       # Without REQUIRED_PRIMARY_KEY, because UAA's and Cloud Controller's migrations create tables without one.
       additional_my_cnf: {mysqld: {wsrep_mode: 'STRICT_REPLICATION,DISALLOW_LOCAL_GTID'}}
       seeded_databases:

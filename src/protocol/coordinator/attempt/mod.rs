@@ -71,6 +71,7 @@ use crate::rules::bootstrap::{
 };
 use crate::rules::joint_bootstrap::all_arbitrators_stopped;
 use crate::rules::primary_component::{PrimaryComponents, component_of, find_primary_components};
+#[cfg(any(test, feature = "testing"))]
 use crate::supervisor::transitions::EpochStamp;
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus};

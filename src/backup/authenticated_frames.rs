@@ -165,8 +165,14 @@ impl<'a> FrameReader<'a> {
         ensure!(self.chain.keys.verify(&self.chain.message(is_last, &compressed), &mac), "its MAC does not match");
         // `zstd -d` would decode appended frames.
         ensure!(!is_last || self.reader.read(&mut [0])? == 0, "data follows its last frame");
-        let content = zstd::bulk::decompress(&compressed, FRAME_BYTES).context("a frame cannot be decompressed")?;
-        self.content = Cursor::new(content);
+        // A new buffer for each frame would cause a page fault for every 4 KiB.
+        let content = self.content.get_mut();
+        content.clear();
+        content.reserve_exact(FRAME_BYTES);
+        zstd::bulk::Decompressor::new()?
+            .decompress_to_buffer(&compressed, content)
+            .context("a frame cannot be decompressed")?;
+        self.content.set_position(0);
         self.chain.previous_mac = mac;
         self.has_last_frame = is_last;
         Ok(())

@@ -2,21 +2,20 @@
 
 use std::io::{self, Read, Write};
 
-use sha2::{Digest, Sha256};
+use ring::digest;
 
 /// Reader or writer that counts the bytes passing through it and computes their SHA-256.
-#[derive(Debug)]
 pub(crate) struct HashingStream<S> {
     stream: S,
     bytes: u64,
-    hasher: Sha256,
+    hasher: digest::Context,
     /// The first I/O error, which all later calls repeat. After an error, the stream could skip data or end early.
     first_error: Option<String>,
 }
 
 impl<S> HashingStream<S> {
     pub(crate) fn new(stream: S) -> HashingStream<S> {
-        HashingStream { stream, bytes: 0, hasher: Sha256::new(), first_error: None }
+        HashingStream { stream, bytes: 0, hasher: digest::Context::new(&digest::SHA256), first_error: None }
     }
 
     fn unless_failed(&mut self, call: impl FnOnce(&mut S) -> io::Result<usize>) -> io::Result<usize> {
@@ -33,7 +32,7 @@ impl<S> HashingStream<S> {
 
     /// Returns the inner stream, the number of bytes transferred, and their SHA-256 in hex.
     pub(crate) fn finish(self) -> (S, u64, String) {
-        let sha256 = self.hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = self.hasher.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
         (self.stream, self.bytes, sha256)
     }
 

@@ -57,7 +57,7 @@ impl ObjectStorage for DirectoryStorage {
 
     fn open(&self, key: &str) -> Result<Box<dyn Read + Send>> {
         let file = Arc::new(self.with_path(key, |path| Ok(File::open(path)?))?);
-        Ok(Box::new(FileDownload { directory: self.clone(), file }))
+        Ok(Box::new(FileDownload { directory: self.clone(), file, bytes: Vec::new() }))
     }
 
     fn create(&self, key: &str, _: u64) -> Result<Box<dyn ObjectUpload>> {
@@ -134,17 +134,21 @@ fn list_files_recursively(dir: &Path, key: &str) -> io::Result<Vec<String>> {
 struct FileDownload {
     directory: DirectoryStorage,
     file: Arc<File>,
+    /// The buffer that each read lends to its thread.
+    bytes: Vec<u8>,
 }
 
 impl Read for FileDownload {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (mut file, mut bytes) = (Arc::clone(&self.file), vec![0; buffer.len()]);
+        let (mut file, mut bytes) = (Arc::clone(&self.file), std::mem::take(&mut self.bytes));
+        bytes.resize(buffer.len(), 0);
         let read = self.directory.run_with_timeout(move || {
             let length = file.read(&mut bytes)?;
             bytes.truncate(length);
             Ok(bytes)
         });
-        read.map_err(io::Error::other)?.as_slice().read(buffer)
+        self.bytes = read.map_err(io::Error::other)?;
+        self.bytes.as_slice().read(buffer)
     }
 }
 

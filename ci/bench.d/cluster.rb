@@ -15,10 +15,10 @@ module Bench
     attr_reader :lab
 
     # Deploys a cluster for the duration of the block.
-    def self.deploy(lab, column, members: 3, properties: {})
+    def self.deploy(lab, column, members: 3, properties: {}, ops: Lab::OpsFiles.default, **vm)
       lab.down
       user = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => CREDENTIALS[:password] }
-      lab.up(nodes: members, ops: Lab::OpsFiles.default,
+      lab.up(nodes: members, ops: ops, **vm,
              properties: { 'mariadb.network_profile' => PROFILES.fetch(column), 'mariadb.seeded_databases' => ['ledger'],
                            "mariadb.seeded_users.#{CREDENTIALS[:user]}" => user, **properties })
       cluster = new(lab, column)
@@ -50,11 +50,14 @@ module Bench
       client&.stop
     end
 
-    # Deploys from a child process, because rendering templates would hold Ruby's global lock and stall the client.
     def change_profile(column)
       @column = column
-      script = "lab = Lab.new(ARGV[0]); lab.deploy(properties: lab.properties.merge('mariadb.network_profile' => ARGV[1]))"
-      Lab.run!('ruby', '-r', File.expand_path('../lab.d/lab', __dir__), '-e', script, lab.name, PROFILES.fetch(column))
+      deploy_in_child("properties: lab.properties.merge('mariadb.network_profile' => '#{PROFILES.fetch(column)}')")
+    end
+
+    # Rendering templates in this process would hold Ruby's global lock and stall the client. `arguments` is Ruby code.
+    def deploy_in_child(arguments)
+      Lab.run!('ruby', '-r', File.expand_path('../lab.d/lab', __dir__), '-e', "lab = Lab.new(ARGV[0]); lab.deploy(#{arguments})", lab.name)
     end
 
     # Kills mariadbd. The baseline kills the supervisor first, so that the supervisor cannot request an eviction.
@@ -71,12 +74,6 @@ module Bench
       Lab.wait("#{group.join(', ')} to report #{expected}", 180, pause: 0.2) { group.all? { |member| status(member, expected.keys) == expected } }
     end
 
-    private
-
-    def status(member, names)
-      lab.persistent_client(member).query("SHOW GLOBAL STATUS WHERE Variable_name IN ('#{names.join("', '")}')").to_h { |row| row.split("\t", 2) }
-    end
-
     def verify_ledger(ledger)
       wait_until_settled
       members.each do |member|
@@ -84,6 +81,12 @@ module Bench
         raise Lab::Error, "#{member} lacks #{lost.size} acknowledged writes: #{lost.first(10).join(', ')}" if lost.any?
       end
       puts "  #{@column}: all #{ledger.size} acknowledged writes are on every member"
+    end
+
+    private
+
+    def status(member, names)
+      lab.persistent_client(member).query("SHOW GLOBAL STATUS WHERE Variable_name IN ('#{names.join("', '")}')").to_h { |row| row.split("\t", 2) }
     end
   end
 end

@@ -5,14 +5,15 @@ require_relative 'cluster'
 module Bench
   # Runs sysbench over TLS from the lab's client namespace.
   class Sysbench
-    ROWS = 10_000
     THREADS = 4
     RESTART_DELAY = 0.1
 
-    def initialize(cluster) = (@lab, @tls_dir = cluster.lab, File.join(cluster.lab.dir, 'sysbench'))
+    def initialize(cluster, rows: 10_000, workload: 'oltp_read_write')
+      @lab, @tls_dir, @rows, @workload = cluster.lab, File.join(cluster.lab.dir, 'sysbench'), rows, workload
+      write_tls_files
+    end
 
     def prepare
-      write_tls_files
       Lab.run!(*command(Cluster::PROXY), '--auto-inc=off', 'prepare')
       self
     end
@@ -57,11 +58,11 @@ module Bench
       sleep RESTART_DELAY
     end
 
-    def command(instance, workload: 'oltp_read_write')
+    def command(instance, workload: @workload)
       %W[ip netns exec #{@lab.client_namespace} env --chdir=#{@tls_dir} stdbuf -oL sysbench #{workload}
          --mysql-ssl=on --mysql-host=#{@lab.address(instance)} --mysql-db=ledger
          --mysql-user=#{Cluster::CREDENTIALS[:user]} --mysql-password=#{Cluster::CREDENTIALS[:password]}
-         --table-size=#{ROWS} --threads=#{THREADS} --rand-type=uniform]
+         --table-size=#{@rows} --threads=#{THREADS} --rand-type=uniform]
     end
   end
 end

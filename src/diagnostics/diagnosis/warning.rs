@@ -297,7 +297,7 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::ApplierTooSlow(member, percent) => write!(
                 f,
                 "writes waited for the appliers of {member} for {percent}% of the last two minutes. If this lasts, \
-                 raise applier_threads"
+                 use more memory, faster disks or more applier_threads"
             ),
             ClusterWarning::IstWindowShort(seconds) => write!(
                 f,

@@ -346,7 +346,7 @@ groups:
       description: Recent commits cannot be restored until a new backup is taken. Run `galera-ctl status` for the reason.
       runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/alerts/GaleraRecoveryWindowBroken.md"
 
-  # Retention never moves the start into keep_for. A new cluster's window is short too, but its start does not move.
+  # With enough space, retention never moves the start into keep_for. A new cluster's window is short too, but its start does not move.
   - alert: GaleraRecoveryWindowShort
     expr: |
       group by (deployment, cluster) (

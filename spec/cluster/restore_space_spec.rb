@@ -11,9 +11,10 @@ RSpec.describe 'a restore on disks that are more than half full', type: :cluster
   it 'ends with all members serving if the backup fits, although a second copy of the current data would not' do
     name = take_backup(2)
     rows(0, 'CREATE DATABASE bulk; CREATE TABLE bulk.files (id INT AUTO_INCREMENT PRIMARY KEY, content LONGBLOB)')
-    20.times { rows(0, "INSERT INTO bulk.files SELECT NULL, REPEAT('x', 1000000) FROM bulk.seq_1_to_20") }
+    # Larger transactions would leave gcache pages, whose space a restart frees.
+    250.times { rows(0, "INSERT INTO bulk.files SELECT NULL, REPEAT('x', 1000000) FROM bulk.seq_1_to_2") }
     lab.members.each { |member| rows(member, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM bulk.files') }
-    Lab::Stalls.new(lab).full_disk(0, 1, free_kib: 400_000) do
+    Lab::Stalls.new(lab).full_disk(0, 1, free_kib: 250_000) do
       expect_success(backup(2, *command_from_plan(ctl(2, 'backup', 'restore', name))))
       wait_healthy
     end

@@ -1,6 +1,6 @@
 ---
 # Ops file for cf-deployment.yml that uses this release as the database of a new foundation. It does not migrate data; for an
-# existing foundation, see docs/src/how-to/migrate/from-pxc-release.md. Apply it after all of cf-deployment's own ops files.
+# existing foundation, see src/guide/how-to/migrate/from-pxc-release.md. Apply it after all of cf-deployment's own ops files.
 - type: replace
   path: /releases/name=pxc
   value: {name: mariadb-galera, version: latest}

@@ -1,5 +1,5 @@
 ---
-# Three members and two proxies, with TLS. Start with docs/src/tutorials/first-cluster.md.
+# Three members and two proxies, with TLS. Start with src/guide/tutorials/first-cluster.md.
 #
 # BOSH DNS merges equal aliases across deployments. For a second deployment on the same director, change `name` and both
 # names that end in mariadb-galera.internal.

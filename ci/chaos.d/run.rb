@@ -159,7 +159,7 @@ module Chaos
       required ? @failures << "deploy failed on a healthy cluster: #{e.message}" : log("deploy failed, will retry: #{e.message.lines.first}")
     end
 
-    # Follows "A deleted member is reported as not reachable" in docs/src/troubleshooting/deploy-fails.md if it applies.
+    # Follows "A deleted member is reported as not reachable" in src/guide/troubleshooting/deploy-fails.md if it applies.
     def finish_deploy
       @lab.deploy(nodes: @options.members, force: true)
     rescue Lab::Error => e

@@ -69,7 +69,7 @@ class Lab
     def install_mariadb_galera
       bin = install_executable('mariadb-galera')
       guide = FileUtils.mkdir_p(File.expand_path('../share/guide', bin)).first
-      FileUtils.cp_r(File.join(@release, 'docs/src/.'), guide)
+      FileUtils.cp_r(File.join(@release, 'src/guide/.'), guide)
       self.class.link_programs(bin)
       Lab.run!(File.join(bin, 'mariadb-galera'), 'manuals', File.join(bin, '..', 'share'))
     end

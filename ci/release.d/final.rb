@@ -83,7 +83,7 @@ module Release
 
     def notes
       components = Blob.upstream('.').values.select { |entry| entry['shipped'] }.map { |entry| "- #{entry['name']} #{entry['version']}\n" }
-      "# #{NAME} #{@version}\n\n#{@changelog.unreleased}\n\n## Components\n\n#{components.join}\nSee `docs/src/reference/compatibility.md` for the tested platforms.\n"
+      "# #{NAME} #{@version}\n\n#{@changelog.unreleased}\n\n## Components\n\n#{components.join}\nSee `src/guide/reference/compatibility.md` for the tested platforms.\n"
     end
 
     def run(*command, env: {}, **options) = system(env, *command, **options) || raise(Error, "#{command.first} failed")

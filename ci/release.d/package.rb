@@ -31,14 +31,14 @@ module Release
     def dependencies = (spec['dependencies'] || []).map { |d| Package.new(d, root) }
 
     # Maps each path in the package to a local file. As in the bosh CLI, src/ takes precedence over blobs/, dotfiles
-    # are included, and a symlink to a directory is followed only if the glob names it.
+    # are included, and files behind a symlink to a directory are not.
     def files = globs.map { |glob| matches(glob) }.reverse.reduce({}, :merge)
 
     def matches(glob)
       %w[blobs src].map do |dir|
         base = File.join(root, dir)
         found = Dir.glob(glob, File::FNM_DOTMATCH, base: base).to_h { |f| [f, File.join(base, f)] }
-        found.reject { |_, file| File.lstat(file).directory? }
+        found.reject { |path, file| File.lstat(file).directory? || behind_symlink?(base, path) }
       end.reduce({}, :merge)
     end
 
@@ -58,6 +58,8 @@ module Release
     end
 
     private
+
+    def behind_symlink?(base, path) = File.realpath(File.dirname(path), base) != File.expand_path(File.dirname(path), File.realpath(base))
 
     # Symlinks are archived as symlinks, so the digest covers the target path.
     def digest(file)

@@ -7,7 +7,7 @@ require_relative 'support/cluster_helpers'
 RSpec.describe 'the agent API', type: :cluster do
   ClusterSpec.with_lab(self, 'agent', ops: ClusterSpec::MINIMAL)
 
-  api = YAML.safe_load(File.read(File.join(RELEASE_DIR, 'docs/src/reference/openapi.yaml')), aliases: true)
+  api = YAML.safe_load(File.read(File.join(RELEASE_DIR, 'src/guide/reference/openapi.yaml')), aliases: true)
   operations = api['paths'].flat_map { |path, item| item.map { |verb, operation| [path, verb.upcase, operation] } }
 
   # Validates a response against its description in openapi.yaml.

@@ -211,7 +211,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     def runbook_source_for(&task)
       shown = nil
       expect(&task).to raise_error(Lab::TaskError) { |error| shown = error.task_output }
-      table = File.read(File.join(RELEASE_DIR, 'docs/src/troubleshooting/deploy-fails.md'), encoding: 'UTF-8')[/^## Find the reason.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
+      table = File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/deploy-fails.md'), encoding: 'UTF-8')[/^## Find the reason.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
       table.find { |text, _| shown.include?(text) }&.last or raise "the runbook does not list: #{shown}"
     end
 

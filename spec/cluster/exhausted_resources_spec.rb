@@ -85,7 +85,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   end
 
   it 'lets operators, a backup and a deploy connect while clients take every connection' do
-    runbook_client = File.read(File.join(RELEASE_DIR, 'docs/src/troubleshooting/clients-cannot-connect.md'))[/^ +(runuser .*mysqld\.admin\.cnf)$/, 1].split
+    runbook_client = File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/clients-cannot-connect.md'))[/^ +(runuser .*mysqld\.admin\.cnf)$/, 1].split
     query = "DO SLEEP(1); SELECT @@port; SHOW GLOBAL STATUS LIKE 'Threads_connected'"
     earlier_lines = lab.members.flat_map { |i| log(i).lines }
     with_leaking_clients do

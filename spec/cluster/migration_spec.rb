@@ -2,7 +2,7 @@
 
 require_relative 'support/migration'
 
-# Runs the commands of docs/src/how-to/migrate against real source servers. Each innermost group is one migration, and
+# Runs the commands of src/guide/how-to/migrate against real source servers. Each innermost group is one migration, and
 # its examples are consecutive steps.
 RSpec.describe 'the migration guides', :migration, order: :defined, type: :cluster do
   def vm_for(block) = block.place == 'the old member' ? @old.vm : lab.vm(1)

@@ -18,7 +18,7 @@ RSpec.describe 'what the person on call sees', type: :cluster do
   end
 
   it 'is a guide that the agent serves and galera-ctl prints' do
-    expect(ctl(0, 'runbook').out).to eq(File.read(File.join(RELEASE_DIR, 'docs/src/troubleshooting/on-call.md'), encoding: 'UTF-8'))
+    expect(ctl(0, 'runbook').out).to eq(File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/on-call.md'), encoding: 'UTF-8'))
     expect(ctl(0, 'runbook', 'Nonsense')).to have_attributes(status: 2, err: include('no code or page "Nonsense"'))
     browse = ->(path) { lab.exec(0, 'curl', '-sSLk', '--path-as-is', '-u', credentials(0).join(':'), '-w', '%{http_code}', "https://127.0.0.1:9200#{path}").out }
     expect(browse.call('/guide/DiskFull')).to include('<h2 id="diskfull">').and end_with('200')

@@ -34,7 +34,7 @@ RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
     end
   end
 
-  # Follows "A deleted member is reported as not reachable" in docs/src/troubleshooting/deploy-fails.md.
+  # Follows "A deleted member is reported as not reachable" in src/guide/troubleshooting/deploy-fails.md.
   it 'replaces a member whose VM is gone, once the operator has named it' do
     lost, placement = lab.members.last, { azs: %w[z1 z2 z2], update: { max_in_flight: 2 } }
     expect_no_bootstrap do

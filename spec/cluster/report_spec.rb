@@ -94,7 +94,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     wait('the agent to poll all members') { (text = metrics(0)).include?('mariadb_galera_diagnosis{code="Healthy",verdict="HEALTHY"} 1') }
     output, status = Open3.capture2e('promtool', 'check', 'metrics', stdin_data: "#{http(0, '/metrics').last}\n")
     expect(status).to be_success, output
-    expect(text.scan(/^mysql_\w+/)).to match_array(File.read(File.join(RELEASE_DIR, 'docs/src/reference/metrics.md')).scan(/^\| `(mysql_\w+)`/).flatten)
+    expect(text.scan(/^mysql_\w+/)).to match_array(File.read(File.join(RELEASE_DIR, 'src/guide/reference/metrics.md')).scan(/^\| `(mysql_\w+)`/).flatten)
     expect(text).to include("mysql_up 1\n", "mysql_global_variables_max_connections 50\n")
     seqno = value(0, "SHOW STATUS LIKE 'wsrep_last_committed'") && wsrep(0, 'last_committed').to_i
     expect(text[/^mariadb_galera_seqno (\d+)/, 1].to_i).to be_between(1, seqno)

@@ -188,7 +188,7 @@ RSpec.describe 'Alert rules' do
   end
 
   it 'each link to a section of a runbook' do
-    sections = Dir.glob('docs/src/troubleshooting/*.md', base: RELEASE_DIR).flat_map do |page|
+    sections = Dir.glob('src/guide/troubleshooting/*.md', base: RELEASE_DIR).flat_map do |page|
       headings = File.read(File.join(RELEASE_DIR, page), encoding: 'UTF-8').scan(/^##+ (.*)/).flatten
       headings.map { |heading| "{{ $externalLabels.runbook_base_url }}#{page}##{heading.downcase.gsub(/[^\w -]/, '').tr(' ', '-')}" }
     end

@@ -10,8 +10,8 @@ require 'tmpdir'
 RSpec.describe 'References in documents and messages', type: :rendering do
   def read(path) = File.read(File.join(RELEASE_DIR, path), encoding: 'UTF-8')
 
-  book = Dir.glob('docs/src/**/*.md', base: RELEASE_DIR)
-  pages = Dir.glob('{*,docs/**/*}.md', base: RELEASE_DIR)
+  book = Dir.glob('src/guide/**/*.md', base: RELEASE_DIR)
+  pages = Dir.glob('{*,docs/**/*,src/guide/**/*}.md', base: RELEASE_DIR)
   documents = pages + Dir.glob('templates/**/*.yml', base: RELEASE_DIR)
   texts = documents + Dir.children(File.join(RELEASE_DIR, 'jobs')).map { |job| "jobs/#{job}/spec" }
   sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR)
@@ -37,7 +37,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   it 'name only scripts and files that the job has' do
     found = scan_files(%r{/var/vcap/jobs/([a-z-]+)/((?:bin|config)/[A-Za-z0-9_./-]*[a-z])})
-    expect(found).to include('docs/src/reference/files.md')
+    expect(found).to include('src/guide/reference/files.md')
     # The migration guides name the jobs of other releases.
     missing = found.transform_values { |all| all.reject { |job, file| %w[any pxc-mysql mysql].include?(job) || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") } } }
     expect(missing.reject { |_, all| all.empty? }).to eq({})
@@ -51,7 +51,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   # Without --instance an errand fails while any instance is stopped or gone, and mysql/0 may be that instance.
   it 'advise errands and bosh ssh only on a running instance' do
-    advice = sources.grep_v(/tests/) + Dir.glob('{jobs/*/spec,docs/src/{troubleshooting,explanation}/**/*.md,docs/src/how-to/{operate,back-up}/*.md,templates/monitoring/alerts.yml}', base: RELEASE_DIR)
+    advice = sources.grep_v(/tests/) + Dir.glob('{jobs/*/spec,src/guide/{troubleshooting,explanation}/**/*.md,src/guide/how-to/{operate,back-up}/*.md,templates/monitoring/alerts.yml}', base: RELEASE_DIR)
     expect(scan_files(%r{bosh run-errand [a-z-]++(?! --instance mysql/[N1-9]).*|bosh ssh mysql/0}, advice)).to eq({})
   end
 
@@ -133,9 +133,9 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'name only repository files that exist' do
     path = %r{(?:/[\w-]+(?:\.[\w-]+)*)++(?![*/\{.]\S)}
     in_documents = scan_files(/(?:^|[\s`(])((?:ci|templates|docs|spec|src)#{path})/, texts)
-    in_code = scan_files(%r{(?<![\w/])(docs#{path})}, sources + Dir.glob('{ci,jobs,spec,src}/**/*.{rb,erb,yml}', base: RELEASE_DIR))
+    in_code = scan_files(%r{(?<![\w/])((?:docs|src/guide)#{path})}, sources + Dir.glob('{ci,jobs,spec,src}/**/*.{rb,erb,yml}', base: RELEASE_DIR))
     expect(in_documents.values.flatten).to include('ci/test', 'templates/ops/no-tls.yml')
-    expect(in_code.values.flatten).to include('docs/src/reference/exit-codes.md')
+    expect(in_code.values.flatten).to include('src/guide/reference/exit-codes.md')
     # Skip placeholders such as `spec/NAME_spec.rb`.
     missing = in_documents.merge(in_code).flat_map do |source, files|
       files.flatten.grep_v(%r{/(?!README|SUMMARY)[A-Z]{3}}).reject { |file| File.exist?(File.join(RELEASE_DIR, file)) }.map { |file| "#{source}: #{file}" }
@@ -150,7 +150,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   it 'list every ops file' do
     ops_files = Dir.glob('templates/{,ops/}*.yml', base: RELEASE_DIR)
-    expect(ops_files.reject { |file| read('docs/src/reference/ops-files.md').include?("`#{file}`") }).to eq([])
+    expect(ops_files.reject { |file| read('src/guide/reference/ops-files.md').include?("`#{file}`") }).to eq([])
   end
 
   it 'explain exactly the diagnosis, member, warning and health codes that exist' do
@@ -159,12 +159,12 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     sections = book.grep(%r{/troubleshooting/}).flat_map { |page| outside_code_blocks(page).scan(/^## ([A-Z]\w+)$/).flatten }
     expect(sections).to match_array(%w[ClusterCode MemberCode WarningCode].flat_map(&codes).uniq - %w[Healthy MemberOk])
     health_codes = read('src/protocol/rules/health.rs')[/fn code\(.*?^    \}/m].scan(/=> "(.*)"/).flatten
-    expect(first_column[read('docs/src/reference/http-api.md')[/^### Health codes.*?^## /m]]).to match_array(health_codes)
+    expect(first_column[read('src/guide/reference/http-api.md')[/^### Health codes.*?^## /m]]).to match_array(health_codes)
   end
 
   it 'describe the same request bodies as openapi.yaml' do
-    paths = YAML.safe_load(read('docs/src/reference/openapi.yaml'), aliases: true)['paths']
-    documented = read('docs/src/reference/http-api.md').scan(%r{^\| `POST (/v1/[a-z/-]+)` \| `\{(.*?)\}` \|}).to_h
+    paths = YAML.safe_load(read('src/guide/reference/openapi.yaml'), aliases: true)['paths']
+    documented = read('src/guide/reference/http-api.md').scan(%r{^\| `POST (/v1/[a-z/-]+)` \| `\{(.*?)\}` \|}).to_h
     expect(documented.keys).to include('/v1/start', '/v1/fence', '/v1/maintenance')
     names = ->(schema) { schema.fetch('properties').keys }
     schemas = documented.keys.to_h { |path| [path, paths.dig(path, 'post', 'requestBody', 'content', 'application/json', 'schema')] }
@@ -179,12 +179,12 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'link only to files and headings that exist, and never out of the book' do
     anchors = ->(path) { outside_code_blocks(path).scan(/^#+ (.*)/).flatten.map { |heading| heading.downcase.gsub(/[^\w -]/, '').tr(' ', '-') } }
     links = pages.to_h { |path| [path, outside_code_blocks(path).scan(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/).uniq] }
-    expect(links['SECURITY.md']).to include(['docs/src/reference/limitations.md', 'security'])
+    expect(links['SECURITY.md']).to include(['src/guide/reference/limitations.md', 'security'])
     broken = links.flat_map do |source, targets|
       targets.filter_map do |file, anchor|
         target = file.empty? ? source : Pathname(source).dirname.join(file).cleanpath.to_s
-        # mdBook publishes only the files under docs/src, and has no directory listings.
-        exists = book.include?(source) ? target.start_with?('docs/src/') && File.file?(File.join(RELEASE_DIR, target)) : File.exist?(File.join(RELEASE_DIR, target))
+        # mdBook publishes only the files under src/guide, and has no directory listings.
+        exists = book.include?(source) ? target.start_with?('src/guide/') && File.file?(File.join(RELEASE_DIR, target)) : File.exist?(File.join(RELEASE_DIR, target))
         "#{source}: #{[file, *anchor].join('#')}" unless exists && (anchor.nil? || anchors.call(target).include?(anchor))
       end
     end
@@ -192,8 +192,8 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'list every page of the book once in SUMMARY.md' do
-    listed = read('docs/src/SUMMARY.md').scan(/\]\((.*?)\)/).flatten.map { |page| "docs/src/#{page}" }
-    expect(unlisted: book - listed - ['docs/src/SUMMARY.md'], repeated: listed.select { |page| listed.count(page) > 1 }).to eq(unlisted: [], repeated: [])
+    listed = read('src/guide/SUMMARY.md').scan(/\]\((.*?)\)/).flatten.map { |page| "src/guide/#{page}" }
+    expect(unlisted: book - listed - ['src/guide/SUMMARY.md'], repeated: listed.select { |page| listed.count(page) > 1 }).to eq(unlisted: [], repeated: [])
   end
 
   it 'use the standard terms' do

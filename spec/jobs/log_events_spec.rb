@@ -52,9 +52,9 @@ RSpec.describe 'Log events' do
     expect(levels).to eq('quorum.lost' => ['ERROR'], 'maintenance.off' => ['INFO'], 'binlog_archive.paused' => ['WARN'], 'proxy.haproxy_exited' => ['ERROR'])
   end
 
-  it 'are listed in docs/src/reference/log-events.md' do
-    path = File.join(RELEASE_DIR, 'docs/src/reference/log-events.md')
+  it 'are listed in src/guide/reference/log-events.md' do
+    path = File.join(RELEASE_DIR, 'src/guide/reference/log-events.md')
     File.write(path, page) if ENV['UPDATE_GOLDEN']
-    expect(File.read(path)).to eq(page), 'docs/src/reference/log-events.md is stale; UPDATE_GOLDEN=1 regenerates it'
+    expect(File.read(path)).to eq(page), 'src/guide/reference/log-events.md is stale; UPDATE_GOLDEN=1 regenerates it'
   end
 end

@@ -25,7 +25,7 @@ RSpec.describe 'templates/', type: :rendering do
 
   def mariadb(*names) = interpolated_groups(*names).first['jobs'].find { |j| j['name'] == 'mariadb' }['properties']
 
-  Dir.glob('{tutorials,how-to/{deploy,use,operate,secure,back-up}}/*.md', base: File.join(RELEASE_DIR, 'docs/src')).each do |page|
+  Dir.glob('{tutorials,how-to/{deploy,use,operate,secure,back-up}}/*.md', base: File.join(RELEASE_DIR, 'src/guide')).each do |page|
     GuidePage.new(page).blocks.select { |block| block.code.start_with?('- type:') }.each do |block|
       it "accepts the ops file under \"#{block.heading}\" in #{page}" do
         # The operator sets this variable by hand.

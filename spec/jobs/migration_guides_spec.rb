@@ -5,7 +5,7 @@ require 'yaml'
 RSpec.describe 'The property maps of the migration guides' do
   %w[pxc-release cf-mysql-release].each do |release|
     it "map the properties of #{release} to properties that exist" do
-      page = File.read(File.join(RELEASE_DIR, 'docs/src/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
+      page = File.read(File.join(RELEASE_DIR, 'src/guide/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
       sections = page.scan(/^### Job `(.+?)`$(.*?)(?=^### )/m)
       expect(sections.map(&:first)).to include('mariadb', 'galera-agent', 'proxy')
       sections.each do |job, text|

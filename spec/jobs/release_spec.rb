@@ -125,8 +125,10 @@ RSpec.describe 'The release', type: :rendering do
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
       sources = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
       # Test-only files and job templates are left out, and the toolchain is a separate package.
-      expect(sources.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/', 'job-templates/') } - packed).to eq([])
-      expect(packed.select { |f| File.symlink?(File.join(RELEASE_DIR, 'src', f)) }).to eq([])
+      expect(sources.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/', 'job-templates/', 'guide/') } - packed).to eq([])
+      # The bosh CLI archives a symlink instead of its target, and skips the files behind a symlink to a directory.
+      src = File.realpath('src', RELEASE_DIR)
+      expect(packed.reject { |f| File.realpath(f, src) == File.join(src, f) }).to eq([])
     end
 
     it 'contain every program that a script or configuration file refers to' do

@@ -1,5 +1,5 @@
 //! `galera-agent`: a member's HTTP(S) API. It reports the member's observation and forwards commands to the supervisor
-//! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `docs/src/reference/openapi.yaml`
+//! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `src/guide/reference/openapi.yaml`
 //! describes the routes.
 //!
 //! | Modules | Purpose |

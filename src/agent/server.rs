@@ -119,7 +119,7 @@ async fn handle_check_data_errand(State(agent): State<Arc<AgentState>>) -> Json<
 }
 
 async fn handle_not_found() -> Response {
-    error_response(StatusCode::NOT_FOUND, "unknown route; see docs/src/reference/openapi.yaml")
+    error_response(StatusCode::NOT_FOUND, "unknown route; see src/guide/reference/openapi.yaml")
 }
 
 async fn enforce_request_timeout(request: Request, next: Next) -> Response {

@@ -1,6 +1,6 @@
 //! Process exit codes shared by the executables.
 
-/// The exit status of an executable. `docs/src/reference/exit-codes.md` documents the numeric codes.
+/// The exit status of an executable. `src/guide/reference/exit-codes.md` documents the numeric codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProgramExit {
     /// The command succeeded, or there was nothing to do.

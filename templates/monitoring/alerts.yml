@@ -1,4 +1,4 @@
-# Prometheus alert rules for mariadb-galera. For the setup, see docs/src/how-to/monitor/prometheus.md.
+# Prometheus alert rules for mariadb-galera. For the setup, see src/guide/how-to/monitor/prometheus.md.
 #
 # A cluster is identified by the labels deployment and cluster, so the rules do not depend on scrape job names.
 # An alert for a symptom is suppressed while the rules can name its cause.
@@ -59,7 +59,7 @@ groups:
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is down
       description: Clients cannot write. Run `galera-ctl status` on any member for the next steps.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/on-call.md#run-this-first"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/on-call.md#run-this-first"
 
   - alert: GaleraSplitBrain
     expr: group by (deployment, cluster) (mariadb_galera_diagnosis{code="SplitBrain"})
@@ -68,7 +68,7 @@ groups:
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} has a split brain
       description: Two primary components accept writes. Send all clients to one side now.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/members-differ.md#splitbrain"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/members-differ.md#splitbrain"
 
   # The verdict is DEGRADED as long as anything commits, however slowly. A joiner's catch-up ends without an operator.
   - alert: GaleraWritesStalled
@@ -82,7 +82,7 @@ groups:
     annotations:
       summary: Writes to cluster {{ $labels.deployment }}/{{ $labels.cluster }} are throttled
       description: Flow control has paused writes at every poll for minutes. `galera-ctl status` names the member that causes it.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/writes-hang.md#writesstalled"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/writes-hang.md#writesstalled"
 
   - alert: GaleraNoProxyAvailable
     expr: |
@@ -93,7 +93,7 @@ groups:
     annotations:
       summary: No proxy of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is available
       description: The database is up, but every proxy is down, is not scraped or does not reach the writer.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/clients-cannot-connect.md#a-proxy-is-down"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/clients-cannot-connect.md#a-proxy-is-down"
 
   - alert: GaleraClusterMetricsMissing
     expr: |
@@ -107,7 +107,7 @@ groups:
     annotations:
       summary: No metrics from {{ if $labels.cluster }}cluster {{ $labels.deployment }}/{{ $labels.cluster }}{{ else }}any Galera cluster{{ end }}
       description: All members are down, or Prometheus cannot scrape them. Other alerts cannot fire.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/warnings.md#metrics-are-missing"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/warnings.md#metrics-are-missing"
 
   - alert: GaleraJoinRefused
     expr: member:mariadb_galera_join_refused:bool
@@ -116,7 +116,7 @@ groups:
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} refuses to join"
       description: The member is inconsistent, or may have data that the cluster lacks. Run `galera-ctl rejoin` on it to see the choices.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/member-down.md#joinrefused"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/member-down.md#joinrefused"
 
   # Other alerts are suppressed only while this one fires. Its raw condition can flap, which would reset their timers.
   - alert: GaleraDiskFailing
@@ -126,7 +126,7 @@ groups:
     annotations:
       summary: A disk is failing on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
       description: The disk is full, or a test write fails, hangs or takes over 2 seconds.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/disk-full.md#diskfull"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/disk-full.md#diskfull"
 
   - alert: GaleraPossibleDataLoss
     expr: group by (deployment, cluster) (mariadb_galera_warning{code="PossibleDataLoss"})
@@ -135,7 +135,7 @@ groups:
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} may be missing data
       description: A backup or a member has data that the rest of the cluster lacks. Do not delete any disk or backup.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/members-differ.md#possibledataloss"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/members-differ.md#possibledataloss"
 
   - alert: GaleraMemberRemoved
     expr: group by (deployment, cluster, member, cause) (mariadb_galera_recent_removal)
@@ -144,7 +144,7 @@ groups:
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} left because it blocked writes ({{ $labels.cause }})"
       description: The other members continued without it. It returns when it can apply writes.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/writes-hang.md#writesstalled"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/writes-hang.md#writesstalled"
 
   - alert: GaleraMemberDown
     expr: |
@@ -162,7 +162,7 @@ groups:
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is down"
       description: The cluster still serves clients, but tolerates fewer failures. Run `galera-ctl status` for the reason.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/member-down.md#degraded"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/member-down.md#degraded"
 
   - alert: GaleraMemberCrashLooping
     expr: member:mariadb_galera_crash_looping:bool
@@ -171,7 +171,7 @@ groups:
     annotations:
       summary: mariadbd keeps crashing on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
       description: mariadbd crashed three times in a row or within an hour. Check mariadb.err.log.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/member-down.md#membercrashloop"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/member-down.md#membercrashloop"
 
   - alert: GaleraMembersDiffer
     expr: |
@@ -183,7 +183,7 @@ groups:
     annotations:
       summary: The members of cluster {{ $labels.deployment }}/{{ $labels.cluster }} differ
       description: The members have different definitions, rows or accounts. Run `galera-ctl status` for the objects and the repair.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/members-differ.md#membersdiffer"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/members-differ.md#membersdiffer"
 
   # Catches every unhealthy state that no other alert explains. No other alert ever explains a missing table.
   - alert: GaleraClusterDegraded
@@ -200,7 +200,7 @@ groups:
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is degraded
       description: No other alert covers the cause, such as a missing table or a long SST. Run `galera-ctl status` for the reason.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/member-down.md#degraded"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/member-down.md#degraded"
 
   - alert: GaleraSupervisorDown
     expr: group by (deployment, cluster, member) (mariadb_galera_supervisor_running == 0 and mariadb_galera_healthy == 1)
@@ -209,7 +209,7 @@ groups:
     annotations:
       summary: The supervisor is not running on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
       description: mariadbd serves clients, but is not supervised. Run `monit start mariadb` on the member.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/member-down.md#supervisornotrunning"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/member-down.md#supervisornotrunning"
 
   - alert: GaleraProxyDown
     expr: |
@@ -221,7 +221,7 @@ groups:
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is down"
       description: The proxy is down, is not scraped or does not reach the writer. Another proxy is available.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/clients-cannot-connect.md#a-proxy-is-down"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/clients-cannot-connect.md#a-proxy-is-down"
 
   - alert: GaleraMemberMetricsMissing
     expr: |
@@ -232,7 +232,7 @@ groups:
     annotations:
       summary: No metrics from {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
       description: Its peers reach it, but Prometheus does not scrape it. Check the scrape configuration.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/warnings.md#metrics-are-missing"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/warnings.md#metrics-are-missing"
 
   - alert: GaleraDiskSpaceLow
     expr: |
@@ -247,7 +247,7 @@ groups:
     annotations:
       summary: Disk space is low on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
       description: The persistent or ephemeral disk is nearly full. A member with a full disk leaves the cluster. If it cannot, writes fail.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/disk-full.md#disknearlyfull"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/disk-full.md#disknearlyfull"
 
   - alert: GaleraTooManyConnections
     expr: |
@@ -261,7 +261,7 @@ groups:
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is near its connection limit"
       description: At the limit, new clients are rejected. Find the client that holds the connections.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/clients-cannot-connect.md#toomanyconnections"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/clients-cannot-connect.md#toomanyconnections"
 
   - alert: GaleraCertificateExpiring
     expr: min by (deployment, cluster) (mariadb_galera_certificate_remaining_seconds) < 30 * 86400
@@ -270,7 +270,7 @@ groups:
     annotations:
       summary: A certificate of cluster {{ $labels.deployment }}/{{ $labels.cluster }} expires within 30 days
       description: Rotate the certificate that `galera-ctl status` names.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/warnings.md#certificateexpiring"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/warnings.md#certificateexpiring"
 
   - alert: GaleraBackupFailing
     expr: |
@@ -284,7 +284,7 @@ groups:
     annotations:
       summary: Backups of cluster {{ $labels.deployment }}/{{ $labels.cluster }} are failing
       description: A backup job is stopped or failing, or binlog archiving is behind. Run `galera-ctl diagnose` for the member and the reason.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/backup-fails.md#backupfailing"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/backup-fails.md#backupfailing"
 
   # The job takes a missing backup automatically. It gets 15 minutes for that, and an hour if it must also verify it.
   # Stopped jobs export no status, so the last clause keeps the alert firing until one runs again.
@@ -307,7 +307,7 @@ groups:
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} needs a new backup
       description: No recent backup is verified, or the recovery window is broken. Take a backup and verify it.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/backup-fails.md#backupneeded"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/backup-fails.md#backupneeded"
 
   # With enough space, retention never moves the start into keep_for. A new cluster's window is short too, but its start does not move.
   - alert: GaleraRecoveryWindowShort
@@ -322,7 +322,7 @@ groups:
     annotations:
       summary: The recovery window of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is shorter than keep_for
       description: Earlier points in time can no longer be restored. Run `galera-ctl backup list` to see what remains.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/backup-fails.md#the-recovery-window-has-shrunk"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/backup-fails.md#the-recovery-window-has-shrunk"
 
   - alert: GaleraClusterAtRisk
     expr: |
@@ -334,4 +334,4 @@ groups:
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} has the warning {{ $labels.code }}
       description: The cluster works, but is exposed to a known risk. Run `galera-ctl diagnose` for details, and `galera-ctl runbook {{ $labels.code }}` for the remedy.
-      runbook_url: "{{ $externalLabels.runbook_base_url }}docs/src/troubleshooting/warnings.md#look-up-a-warning"
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/warnings.md#look-up-a-warning"

@@ -1,4 +1,4 @@
-# Prometheus configuration for templates/deployment.yml. See docs/src/how-to/monitor/prometheus.md.
+# Prometheus configuration for templates/deployment.yml. See src/guide/how-to/monitor/prometheus.md.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

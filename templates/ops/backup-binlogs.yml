@@ -1,7 +1,7 @@
 ---
 # Apply after backup.yml. Archives binary logs, which allows a restore to any point in time after a backup.
 # Requires a repository that all members share: also apply templates/backup-s3.yml, or set `directory` and `mounted_at`
-# to a network share. See docs/src/how-to/back-up/configure.md.
+# to a network share. See src/guide/how-to/back-up/configure.md.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/binlog?/enabled
   value: true

@@ -1,6 +1,6 @@
 ---
 # Nightly backups and verification, and the backup and verify errands. Also choose the storage: apply
-# templates/backup-s3.yml or backup-local.yml, or set `directory` to a share. See docs/src/how-to/back-up/configure.md.
+# templates/backup-s3.yml or backup-local.yml, or set `directory` to a share. See src/guide/how-to/back-up/configure.md.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:

@@ -1,5 +1,5 @@
 ---
-# Uses MariaDB 11.8 instead of 10.11. For an existing cluster, first read docs/src/how-to/operate/upgrade-to-11.8.md.
+# Uses MariaDB 11.8 instead of 10.11. For an existing cluster, first read src/guide/how-to/operate/upgrade-to-11.8.md.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:

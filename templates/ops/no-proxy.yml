@@ -1,5 +1,5 @@
 ---
-# Removes the proxies. All members then accept writes: see docs/src/explanation/transactions.md.
+# Removes the proxies. All members then accept writes: see src/guide/explanation/transactions.md.
 - type: remove
   path: /instance_groups/name=proxy
 - type: remove

@@ -6,7 +6,7 @@ class GuidePage
   Block = Struct.new(:language, :code, :heading, :intro, :index)
   FENCE = /^(?<indent> *)```(?<language>\w+)\n(?<code>.*?)^ *```$/m
 
-  def initialize(path) = @file = File.join(RELEASE_DIR, 'docs/src', path)
+  def initialize(path) = @file = File.join(RELEASE_DIR, 'src/guide', path)
 
   # Returns the blocks of the whole page, or of the section with this second-level heading.
   def blocks(heading = nil)

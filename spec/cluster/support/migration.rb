@@ -3,7 +3,7 @@
 require_relative '../../../ci/lab.d/source_servers'
 require_relative 'cluster_helpers'
 
-# A guide in docs/src/how-to/migrate. The page for pxc-release is the base, and the other page has the commands that differ.
+# A guide in src/guide/how-to/migrate. The page for pxc-release is the base, and the other page has the commands that differ.
 class MigrationGuide
   # `place` is the block's first line without "# On ".
   Block = Struct.new(:place, :script)
@@ -28,7 +28,7 @@ class MigrationGuide
 
   private
 
-  def read_page(release) = File.read(File.join(RELEASE_DIR, 'docs/src/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
+  def read_page(release) = File.read(File.join(RELEASE_DIR, 'src/guide/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
 
   def section_blocks(text, heading)
     section = text[/^\#{2,3} #{heading}\b.*?(?=^\#{2,3} )/m].to_s

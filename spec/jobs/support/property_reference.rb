@@ -3,10 +3,10 @@
 require 'json'
 require 'yaml'
 
-# Generates a job's page in docs/src/reference/properties. Descriptions and defaults come from the job's spec, and the
+# Generates a job's page in src/guide/reference/properties. Descriptions and defaults come from the job's spec, and the
 # accepted values from its validation rules.
 class PropertyReference
-  DIRECTORY = 'docs/src/reference/properties'
+  DIRECTORY = 'src/guide/reference/properties'
   VALIDATION = File.join(RELEASE_DIR, 'src/job-templates/validation.erb')
 
   # Stands in for the template context and its links. No property is set, and no link has instances.
@@ -76,5 +76,5 @@ class PropertyReference
   end
 
   # Turns the paths of other pages into links.
-  def prose(text) = text.strip.gsub(%r{docs/src/(\S+\.md)}) { "[#{$1.delete_suffix('.md')}](../../#{$1})" }
+  def prose(text) = text.strip.gsub(%r{src/guide/(\S+\.md)}) { "[#{$1.delete_suffix('.md')}](../../#{$1})" }
 end

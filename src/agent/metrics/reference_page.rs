@@ -1,4 +1,4 @@
-//! Generates `docs/src/reference/metrics.md`, and fails if the page is stale.
+//! Generates `src/guide/reference/metrics.md`, and fails if the page is stale.
 
 use std::fs;
 use std::path::Path;
@@ -76,10 +76,10 @@ fn metrics_reference_is_current() {
     let sections = sections.map(|(title, text, rows)| {
         format!("\n## {title}\n\n{text}\n\n| Metric | Type | Other labels | Description |\n|---|---|---|---|\n{rows}")
     });
-    let (page, path) = (format!("{INTRODUCTION}{}", sections.concat()), root.join("docs/src/reference/metrics.md"));
+    let (page, path) = (format!("{INTRODUCTION}{}", sections.concat()), root.join("src/guide/reference/metrics.md"));
     if std::env::var_os("GOLDEN").is_some() {
         fs::write(&path, &page).unwrap();
     }
     let is_current = fs::read_to_string(&path).is_ok_and(|text| text == page);
-    assert!(is_current, "docs/src/reference/metrics.md is stale; run GOLDEN=write cargo test metrics_reference");
+    assert!(is_current, "src/guide/reference/metrics.md is stale; run GOLDEN=write cargo test metrics_reference");
 }

@@ -1,5 +1,5 @@
 //! Operator advice for a diagnosis: what happens automatically, what to do, and what never to do.
-//! `docs/src/troubleshooting` has the details for each diagnosis code.
+//! `src/guide/troubleshooting` has the details for each diagnosis code.
 
 use std::fmt;
 

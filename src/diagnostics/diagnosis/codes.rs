@@ -1,5 +1,5 @@
 //! The codes that operators see. Findings with the same remedy share a code, and their messages give the cause. Each
-//! code is the heading of a section in `docs/src/troubleshooting`.
+//! code is the heading of a section in `src/guide/troubleshooting`.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Generates `docs/src/reference/status-json.md` from `docs/diagnose.schema.json`, and checks that the page is current.
+//! Generates `src/guide/reference/status-json.md` from `docs/diagnose.schema.json`, and checks that the page is current.
 
 use std::path::PathBuf;
 
@@ -68,7 +68,7 @@ fn render_object(path: &str, object: &Value, root: &Value) -> String {
 fn reference_page_matches_the_schema() {
     let schema: Value = serde_json::from_str(include_str!("../../../docs/diagnose.schema.json")).unwrap();
     let page = format!("{INTRODUCTION}{}", render_object("", &schema, &schema));
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/reference/status-json.md");
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../guide/reference/status-json.md");
     if std::env::var_os("GOLDEN").is_some() {
         std::fs::write(&path, &page).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Moves the writer role off a member. `docs/src/explanation/failover.md` describes what the clients experience.
+//! Moves the writer role off a member. `src/guide/explanation/failover.md` describes what the clients experience.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::sleep;

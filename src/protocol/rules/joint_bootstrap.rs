@@ -4,7 +4,7 @@
 //! most advanced member then donates to those that are behind, and the rest need no state transfer. A joint bootstrap
 //! exploits this by giving every member with data the same synthetic `gvwstate.dat`. Bootstrapping one member and
 //! joining the others costs a state transfer each and takes more than twice as long
-//! (`docs/src/explanation/performance.md`).
+//! (`src/guide/explanation/performance.md`).
 //!
 //! **Invariant:** a joint bootstrap makes no decision about data. The starting position is proven beforehand, and each
 //! participant must pass the join rule against it ([`super::start_decision::can_join_joint_bootstrap`]). If a participant does

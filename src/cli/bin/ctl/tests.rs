@@ -123,10 +123,10 @@ fn cli_reference_is_up_to_date() {
         }
     }
     page += &sections;
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/reference/cli.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../guide/reference/cli.md");
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::write(&path, &page).unwrap();
     }
     let is_current = std::fs::read_to_string(&path).is_ok_and(|text| text == page);
-    assert!(is_current, "docs/src/reference/cli.md is stale: run `GOLDEN=write cargo test -p mariadb-galera`");
+    assert!(is_current, "src/guide/reference/cli.md is stale: run `GOLDEN=write cargo test -p mariadb-galera`");
 }

@@ -517,7 +517,7 @@ paths:
       summary: Get metrics in the Prometheus text format
       responses:
         "200":
-          description: The metrics that docs/src/reference/metrics.md lists
+          description: The metrics that src/guide/reference/metrics.md lists
           content: {text/plain: {schema: {type: string, pattern: "^# HELP mariadb_galera_observed"}}}
         "401": *unauthorized
   /page:

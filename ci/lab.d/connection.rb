@@ -18,7 +18,7 @@ class Lab
     def initialize(lab, address, user:, password:, timeout:, port: 3306, connect_timeout: 4)
       @client = Connection.in_namespace("/run/netns/#{lab.client_namespace}") do
         Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: connect_timeout,
-                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false, sslca: lab.client_ca)
+                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false, **tls_options(lab.client_ca))
       end
     rescue Mysql2::Error => e
       raise Lost, summarize(e)
@@ -49,6 +49,10 @@ class Lab
     end
 
     private
+
+    # Since version 3.4, Connector/C cannot check the CA without the host name. The lab connects to IP addresses, which no
+    # certificate names, so with that version it only encrypts.
+    def tls_options(ca) = ca && Mysql2::Client.info[:id] >= 30_400 ? { ssl_mode: :required } : { sslca: ca }
 
     # Returns a short message that can be tallied. Codes below 2000 come from the server; the client library's messages
     # contain addresses, which are cut off.

@@ -38,7 +38,7 @@ fn check_error_log(content: &str) {
     );
     let _ = (
         detect_transfer_kind(content, 0),
-        ist_progress_counter(content),
+        logged_progress_counter(content),
         last_bootstrap_position(content),
         tables_with_missing_tablespace(content),
     );

@@ -9,7 +9,12 @@ RSpec.shared_context 'with probes of the proxies' do
     lab.exec('proxy/1', *command)
   end
 
-  def haproxy(proxy, command) = lab.exec(proxy, 'socat', '-t', '5', '-', 'UNIX-CONNECT:/var/vcap/sys/run/proxy/haproxy.sock', stdin: "#{command}\n").out
+  # With `ci/test stemcell`, the only socat is that of the package.
+  def haproxy(proxy, command)
+    lab.exec(proxy, 'socat', '-t', '5', '-', 'UNIX-CONNECT:/var/vcap/sys/run/proxy/haproxy.sock',
+             stdin: "#{command}\n", env: { 'PATH' => '/usr/bin:/var/vcap/packages/socat/bin' }).out
+  end
+
   def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
   # BOSH DNS runs the health script as vcap.
   def dns_healthy(instance, job) = lab.exec(instance, *%w[setpriv --reuid=vcap --regid=vcap --init-groups], "/var/vcap/jobs/#{job}/bin/dns/healthy")

@@ -81,10 +81,10 @@ RSpec.describe 'Package', :packages do
           expect(File).to exist(File.join(directory, 'bosh/runtime.env'))
         end
       when 'mariadb-galera'
-        it 'contains only the executable, a working link for each program, man pages and completions' do
+        it 'contains only the executable, a working link for each program, man pages, completions and the guide' do
           programs = File.read(File.join(RELEASE_DIR, 'src/cli/main.rs')).scan(/^    \("(galera-[a-z]+)", /).flatten
-          manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh)\b}) }
-          expect(manuals).to include('share/man/man1/galera-ctl.1', 'share/bash-completion/completions/galera-ctl.bash')
+          manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh|guide)\b}) }
+          expect(manuals).to include('share/man/man1/galera-ctl.1', 'share/bash-completion/completions/galera-ctl.bash', 'share/guide/troubleshooting/on-call.md')
           expect(rest).to match_array(['share', 'bin', 'bin/mariadb-galera', *programs.map { |b| "bin/#{b}" }])
           programs.each { |b| expect(run(directory, name, "/var/vcap/packages/#{name}/bin/#{b}", '--help')).to include('Usage') }
         end

@@ -183,7 +183,8 @@ impl WsrepStatus {
     /// Returns whether `incoming_addresses` has as many entries as `cluster_size`. A member that was receiving an SST
     /// during a view change keeps the old address list until the next view change.
     pub fn is_address_list_current(&self) -> bool {
-        u32::try_from(self.incoming_addresses.split(',').count()).is_ok_and(|listed| listed == self.cluster_size)
+        let listed = self.incoming_addresses.bytes().filter(|byte| *byte == b',').count() + 1;
+        u32::try_from(listed) == Ok(self.cluster_size)
     }
 
     /// Returns whether two members report the same view.
@@ -194,6 +195,10 @@ impl WsrepStatus {
         let numbers = |w: &WsrepStatus| (w.cluster_conf_id, w.cluster_size, w.cluster_state_uuid);
         if numbers(self) != numbers(other) {
             return Some(false);
+        }
+        // Callers compare every pair of members, so avoid sorting in the usual case.
+        if self.incoming_addresses == other.incoming_addresses {
+            return self.is_address_list_current().then_some(true);
         }
         (self.is_address_list_current() && other.is_address_list_current())
             .then(|| self.sorted_addresses() == other.sorted_addresses())
@@ -375,6 +380,26 @@ mod tests {
     fn empty_gcache_has_no_oldest_seqno() {
         let oldest = |value| parse_status("Primary", &[("wsrep_local_cached_downto", value)]).local_cached_downto;
         assert_eq!(["0", "18446744073709551615", "1"].map(oldest), [None, None, Some(1)]);
+    }
+
+    #[test]
+    fn views_are_compared_by_current_address_lists() {
+        let status = synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 9);
+        let view = |(cluster_size, list): (u32, &str)| WsrepStatus {
+            cluster_size,
+            incoming_addresses: list.into(),
+            ..status.clone()
+        };
+        let rows = [
+            ((2, "a:1,b:1"), (2, "a:1,b:1"), Some(true)),
+            ((2, "a:1,b:1"), (2, "b:1,a:1"), Some(true)),
+            ((3, "a:1,,b:1"), (3, "a:1,,b:1"), Some(true)),
+            ((2, "a:1,b:1"), (2, "c:1,d:1"), Some(false)),
+            ((2, "a:1,b:1"), (3, "a:1,b:1"), Some(false)),
+            ((3, "a:1,b:1"), (3, "a:1,b:1"), None),
+            ((3, "a:1,b:1"), (3, "a:1,b:1,c:1"), None),
+        ];
+        check_all_rows(rows, |(own, other, expected)| assert_eq!(view(own).is_same_view(&view(other)), expected));
     }
 
     #[test]

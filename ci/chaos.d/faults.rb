@@ -2,6 +2,7 @@
 
 require_relative 'triggered_fault'
 require_relative 'disk'
+require_relative 'stale_node'
 require_relative '../lab.d/stalls'
 
 module Chaos
@@ -14,9 +15,9 @@ module Chaos
     STORE = '/var/vcap/store/mariadb'
     CTL = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
 
-    def initialize(lab, log)
+    def initialize(lab, log, accepted_losses)
       @unfinished_deploys = 0
-      @lab, @log = lab, log
+      @lab, @log, @accepted_losses = lab, log, accepted_losses
       @disks = Hash.new { |h, name| h[name] = Disk.new(lab, name) }
       all.each { |i| disk(i) }
       @power = Hash.new { |h, k| h[k] = Mutex.new }
@@ -212,6 +213,8 @@ module Chaos
       all.each { |i| heal(i) }
     end
 
+    def stale_node(item) = StaleNode.new(@lab, item.on.first, @log).run(item.how.split)
+
     # Cuts proxies off from each other, or from the target and the member after it.
     def during_proxy_link(item)
       first, second = @lab.instances_with_job('proxy')
@@ -287,17 +290,25 @@ module Chaos
       disk(index).take_snapshot
       yield
       power_off(index)
-      # A rollback destroys commits that only this member has, which no guarantee covers.
-      another_member_synced?(index) ? disk(index).restore_snapshot(item.how) : @log.call("#{member_name(index)}: snapshot not restored: no other member is Synced")
+      disk(index).restore_snapshot(item.how) if may_destroy_disk?(index, Time.now)
       power_on(index)
     end
 
     def during_new_disk(item)
       index = item.on.first
       power_off(index)
+      powered_off_at = Time.now
       yield
-      return power_on(index) unless another_member_synced?(index) || @log.call("#{member_name(index)}: disk not replaced: no other member is Synced")
+      return power_on(index) unless may_destroy_disk?(index, powered_off_at)
       @power[index].synchronize { @lab.recreate(member_name(index), lose_disk: true, await: false) }
+    end
+
+    # No guarantee covers the only copy of the data.
+    def may_destroy_disk?(index, powered_off_at)
+      has_copy = another_member_synced?(index)
+      @log.call("#{member_name(index)} keeps its disk: no other member is Synced") unless has_copy
+      @accepted_losses.add_destroyed_disk(member: member_name(index), at: powered_off_at) if has_copy
+      has_copy
     end
 
     def another_member_synced?(index)

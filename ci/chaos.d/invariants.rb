@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative 'accepted_losses'
+
 module Chaos
   # Checks the invariants that must hold after all faults are repaired.
   class Invariants
@@ -25,9 +27,9 @@ module Chaos
       @lab.persistent_client(member).query("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN (#{names}) ORDER BY VARIABLE_NAME = 'wsrep_local_state_comment', VARIABLE_NAME DESC")
     end
 
-    # Runs all checks. The workload must have stopped. Lost writes are tolerated only if the operator abandoned data.
-    def check(data_abandoned:)
-      check_ledger(data_abandoned: data_abandoned)
+    # Runs all checks. The workload must have stopped.
+    def check(accepted_losses)
+      check_ledger(accepted_losses)
       check_tables_match
       check_balances
       check_evict_lists_empty
@@ -36,12 +38,13 @@ module Chaos
     end
 
     # Checks for lost writes and read anomalies. The workload may be running.
-    def check_ledger(data_abandoned: false)
-      lost = missing_writes
-      @lost = lost.size
-      return self if data_abandoned
-      fail_check("#{lost.size} acknowledged writes are missing on some member, although no data was abandoned: #{lost.first(10).join(', ')}") if lost.any?
-      @workload.ledger.violations.first(5).each { |v| fail_check("reader: #{v}") }
+    def check_ledger(accepted_losses = AcceptedLosses.new)
+      missing = missing_writes
+      @lost = missing.size
+      excused, lost = missing.partition { |write| accepted_losses.include?(write) }
+      fail_check("#{lost.size} acknowledged writes are missing on some member: #{lost.first(10).map(&:id).join(', ')}") if lost.any?
+      violations = @workload.ledger.violations.reject { |violation| excused.include?(violation.write) }
+      violations.first(5).each { |violation| fail_check("reader: #{violation}") }
       self
     end
 
@@ -59,12 +62,12 @@ module Chaos
 
     # Returns the acknowledged writes that any reachable member lacks. `check_tables_match` reports unreachable members.
     def missing_writes
-      written, transferred = @workload.ledger.entries.map { |e| "#{e.writer} #{e.number}" }, @workload.ledger.transfers.dup
+      written, transferred = @workload.ledger.entries.dup, @workload.ledger.transfers.dup
       reachable = @lab.members.select { |m| @lab.sql(m, 'SELECT 1 FROM chaos.entries LIMIT 1').ok? }
       missing = reachable.map do |member|
-        entries = rows(member, 'SELECT writer, n FROM chaos.entries').to_h { |w, n| ["#{w} #{n}", true] }
+        entries = rows(member, 'SELECT writer, n FROM chaos.entries').to_h { |w, n| ["#{w}-#{n}", true] }
         transfers = rows(member, 'SELECT id FROM chaos.transfers').to_h { |id,| [id, true] }
-        written.reject { |e| entries[e] } + transferred.reject { |t| transfers[t] }
+        written.reject { |write| entries[write.id] } + transferred.reject { |write| transfers[write.id] }
       end
       missing.reduce([], :|)
     end

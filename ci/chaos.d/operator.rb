@@ -9,8 +9,6 @@ module Chaos
     REJOIN_CODES = %w[AheadOfCluster JoinRefused Inconsistent].freeze
     # With these codes the cluster can be DOWN, but has a primary component to join.
     BLOCKED_WRITES_CODES = %w[NoWriter WritesStalled].freeze
-    # Messages of a member that lost an inconsistency vote. Its code is not always Inconsistent.
-    INCONSISTENT = /lost an inconsistency vote|voted this member out as inconsistent/
     # The operator acts after this many consecutive diagnoses, INTERVAL seconds apart, recommend the same command.
     CONFIRMATIONS = 4
     INTERVAL = 4
@@ -19,11 +17,11 @@ module Chaos
     # The bootstrap errand's exit code for a refusal.
     REFUSED = 3
 
-    attr_reader :actions, :abandoned, :refusals
+    attr_reader :actions, :excluded, :refusals
 
     def initialize(lab, log, confirmations: CONFIRMATIONS, interval: INTERVAL)
       @lab, @log, @confirmations, @interval = lab, log, confirmations, interval
-      @actions, @abandoned, @refusals, @recent_advice = [], [], [], []
+      @actions, @excluded, @refusals, @recent_advice = [], [], [], []
     end
 
     def diagnose
@@ -68,7 +66,7 @@ module Chaos
 
     def member_action(diagnosis, commands)
       member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
-      return [:rejoin, member['name'], member['message'].match?(INCONSISTENT)] if member
+      return [:rejoin, member['name']] if member
       # The repairs for MembersDiffer are alternatives, between which this operator cannot choose.
       repair = commands.find { |c| c['command'].start_with?('galera-ctl repair') }
       [:repair, repair['member'], repair['command']] if repair && diagnosis['members'].any? { |m| m['code'] == 'TableMissing' }
@@ -85,9 +83,8 @@ module Chaos
     end
 
     def force_bootstrap(node, accepted)
-      arguments = accepted.split
-      @abandoned.concat(arguments.reject { |w| w.start_with?('--') })
-      result = @lab.exec(node, Faults::CTL, 'bootstrap', node, *arguments, limit: 300)
+      @excluded.concat(accepted.split.grep_v(/\A--/))
+      result = @lab.exec(node, Faults::CTL, 'bootstrap', node, *accepted.split, limit: 300)
       record_action("galera-ctl bootstrap #{node}#{accepted}", result)
       record_refusal("galera-ctl bootstrap #{node}#{accepted}", result) if refused?(result)
     end
@@ -106,16 +103,11 @@ module Chaos
     end
 
     # A recommended command that is then refused counts as a bug in the diagnosis.
-    #
-    # An inconsistent member may hold the only copy of acknowledged writes (if the others' disks were full, for
-    # example), and the diagnosis warns of that. Abandoning any other member's data must lose nothing, unless a
-    # bootstrap was forced.
-    def abandon_data(member, inconsistent)
+    def abandon_data(member)
       result = @lab.exec(member, Faults::CTL, 'rejoin', '--abandon-data', limit: 90)
       # Another member has started an SST since the diagnosis.
       return @log.call("#{member}: #{result.text}") if result.text.include?('no member of the primary component can be a donor yet')
       record_action("galera-ctl rejoin --abandon-data on #{member}", result)
-      @abandoned << member if inconsistent && result.ok?
       return if result.ok?
       record_refusal("#{member}: galera-ctl rejoin --abandon-data", result)
       record_action("monit restart mariadb on #{member}", @lab.monit(member, 'restart', 'mariadb'))

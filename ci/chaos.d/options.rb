@@ -28,8 +28,14 @@ module Chaos
       new(members: 3, tls: true, proxy: true, recovery: 'provable', links: 'DNS', is_default: true, extra_ops: ops, extra_properties: properties)
     end
 
+    # The default manifest with three members, two and an arbitrator, or five.
+    def self.for_stale_node(seed, ops:, properties:)
+      members = [3, 2, 5][seed / SEEDS_PER_CLUSTER % 3]
+      default_manifest(ops: ops, properties: properties).tap { |it| it.members, it.arbitrator = members, members == 2 }
+    end
+
     def ops
-      return Lab::OpsFiles.default + extra_ops if is_default
+      return Lab::OpsFiles.default(*('arbitrator' if arbitrator)) + extra_ops if is_default
       Lab::OpsFiles.minimal(*('arbitrator' if arbitrator), tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] + extra_ops
     end
 

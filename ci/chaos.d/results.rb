@@ -29,7 +29,8 @@ module Chaos
         | read-your-writes checks after a proxy reconnect | #{sum('reconnect_reads', &:to_i)} |
         | transactions checked, with `--transactions` | #{sum('transactions', &:to_i)} |
         | changes of writer among them | #{sum('writer_changes', &:to_i)} |
-        | acknowledged writes lost without data being abandoned | #{@records.select { |r| r['abandoned'].empty? }.sum { |r| r['lost'] }} |
+        | positions compared | #{sum('positions', &:to_i)} |
+        | acknowledged writes lost, including accepted losses | #{sum('lost')} |
         | schedules that needed an operator | #{@records.count { |r| r['operator'].any? }} |
         | schedules that failed | #{@records.count { |r| r['failures'].any? }} |
 

@@ -1,6 +1,8 @@
 # frozen_string_literal: true
 
+require 'time'
 require_relative '../lab.d/lab'
+require_relative 'accepted_losses'
 require_relative 'options'
 require_relative 'schedule'
 require_relative 'workload'
@@ -11,6 +13,7 @@ require_relative 'writer_faults'
 require_relative 'operation'
 require_relative 'operator'
 require_relative 'invariants'
+require_relative 'position_monitor'
 require_relative 'backup_check'
 require_relative 'results'
 
@@ -18,16 +21,16 @@ module Chaos
   # Runs one seed: starts a workload on a healthy cluster, performs a BOSH operation, injects the scheduled faults,
   # repairs them, waits for recovery and checks the invariants.
   class Run
-    # Seconds that a fault may overrun the schedule. FAULT_LIMIT covers a drain, stop or errand; DEPLOY_LIMIT a rolling
-    # deploy.
+    # Seconds that a fault may overrun the schedule. FAULT_LIMIT covers a drain, stop or errand; LONG_FAULT_LIMIT a
+    # rolling deploy or several recoveries.
     FAULT_LIMIT = 150
-    DEPLOY_LIMIT = 600
+    LONG_FAULT_LIMIT = 600
 
     attr_reader :seed, :schedule, :failures
 
     def initialize(lab, seed, schedule, options, within:, operation: nil, operator: true, out: $stdout)
       @lab, @seed, @schedule, @options, @within, @use_operator, @out = lab, seed, schedule, options, within, operator, out
-      @failures, @log, @started_at = [], [], Time.now
+      @failures, @log, @started_at, @accepted_losses = [], [], Time.now, AcceptedLosses.new
       # Set here because a run can fail before the checks start.
       @workload, @invariants, @operator = Workload.new(lab, "s#{seed}"), nil, Operator.new(lab, method(:log))
       @operation = Operation.new(lab, operation, seed, method(:log)) if operation
@@ -44,6 +47,8 @@ module Chaos
       perform_operation if @operation
       return self if failed?
       @initial_epochs, @backup_check = epoch_history, (BackupCheck.new(@lab) if backups)
+      @positions = PositionMonitor.new(@lab).start
+      @server_logs = @lab.members.to_h { |member| [member, Lab::LogTail.new(@lab.vm(member), Lab::LogTail::SERVER)] }
       inject_faults
       @invariants = Invariants.new(@lab, @workload)
       await_recovery
@@ -54,8 +59,9 @@ module Chaos
       @workload.stop
       @transactions&.stop
       @failures.concat(@transactions.failures(may_be_read_only: @schedule.items.any? { |item| item.how == 'full_disk' })) if transactions && @seconds
-      @failures.concat(@invariants.check(data_abandoned: @operator.abandoned.any?).failures) if @seconds
-      @failures.concat(@operator.refusals)
+      accept_forced_bootstraps
+      @failures.concat(@invariants.check(@accepted_losses).failures) if @seconds
+      @failures.concat(@operator.refusals, @positions.failures)
       @failures.concat(@backup_check.failures) if backups && @failures.empty?
       self
     rescue Lab::Error, SystemCallError => e
@@ -64,9 +70,11 @@ module Chaos
     ensure
       @workload.stop
       @transactions&.stop
+      @positions&.stop
       # Do not record an interrupted run as a pass.
       record_result if failed? || !$!
       save_logs if failed?
+      save_server_logs if @server_logs
     end
 
     def log(what)
@@ -84,7 +92,6 @@ module Chaos
       Lab.wait(what, limit, pause: 0.5) { invariants.healthy? }
     end
 
-    # The ledger is checked before the faults, because a later forced bootstrap would excuse lost writes.
     def perform_operation
       @operation.call
       return @failures.concat(@operation.failures.map { |failure| "#{@operation.kind}: #{failure}" }) if @operation.failures.any?
@@ -103,7 +110,7 @@ module Chaos
     end
 
     def inject_faults
-      @faults, from = Faults.new(@lab, method(:log)), now
+      @faults, from = Faults.new(@lab, method(:log), @accepted_losses), now
       threads = @schedule.items.map do |item|
         Thread.new do
           sleep [item.at - (now - from), 0].max
@@ -113,11 +120,13 @@ module Chaos
           log("end   #{item.fault} on #{item.on.join(',')}")
         rescue Lab::Error, SystemCallError => e
           log("error #{item.fault} on #{item.on.join(',')}: #{e.message.split("\n").join(' ')[0, 400]}")
+          # No other fault interferes with this one, so a step that fails is a recovery that did not happen.
+          @failures << e.message if item.fault == 'stale-node'
         end
       end
       ends = now + @schedule.items.map(&:ends).max
       threads.zip(@schedule.items).each do |thread, item|
-        limit = %w[deploy scale replace readdress].include?(item.fault) ? DEPLOY_LIMIT : FAULT_LIMIT
+        limit = %w[deploy scale replace readdress stale-node].include?(item.fault) ? LONG_FAULT_LIMIT : FAULT_LIMIT
         next if thread.join([ends + limit - now, 0.1].max)
         thread.kill
         @failures << "#{item.fault} on #{item.on.join(',')} did not end within #{limit} s"
@@ -197,21 +206,27 @@ module Chaos
       @failures << e.message
     end
 
-    # Returns the longest epoch history of any member, as [bootstrapped member, proof] pairs.
+    # Returns the longest epoch history of any member.
     def epoch_history
       @lab.members.map do |m|
         JSON.parse(@lab.exec(m, 'cat', "#{Faults::STORE}/galera/member-state.json").out).fetch('content').fetch('epoch_history')
-            .map { |epoch| [epoch['bootstrapped_member'], epoch['proof'][/\w+/]] }
       rescue JSON::ParserError
         []
       end.max_by(&:size)
     end
 
+    # An epoch's time is rounded down, and precedes the start of its server.
+    def accept_forced_bootstraps
+      epoch_history.select { |epoch| epoch['proof'].start_with?('Forced') && !@initial_epochs.include?(epoch) }.each do |epoch|
+        @accepted_losses.add_forced_bootstrap(seqno: epoch['start_seqno'], at: Time.iso8601(epoch['created_at']) + 1)
+      end
+    end
+
     def recovery_method
       return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|maintenance}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
       return 'never' unless @seconds
-      new_epochs = epoch_history.drop(@initial_epochs.size).map(&:last)
-      return "bootstrap: #{new_epochs.map { |p| p || 'manual' }.uniq.join(', ')}" if new_epochs.any?
+      proofs = epoch_history.drop(@initial_epochs.size).map { |epoch| epoch['proof'][/\w+/] }
+      return "bootstrap: #{proofs.uniq.join(', ')}" if proofs.any?
       return 'nothing to recover' if @seconds < 0.5
       @primary ? 'members joined a primary' : 'PC recovery or re-merge'
     end
@@ -222,7 +237,7 @@ module Chaos
                   'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads, 'lost' => @invariants&.lost || 0,
                   'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method, 'operator' => @operator.actions,
                   'transactions' => @transactions&.count, 'writer_changes' => @transactions&.writer_changes,
-                  'reconnect_reads' => ledger.reconnect_reads, 'abandoned' => @operator.abandoned, 'failures' => @failures)
+                  'reconnect_reads' => ledger.reconnect_reads, 'positions' => @positions&.samples, 'failures' => @failures)
     end
 
     def ledger = @workload.ledger
@@ -232,7 +247,7 @@ module Chaos
     def to_s
       return "seed #{@seed}: FAILED\n  #{@failures.join("\n  ")}\n  #{[@options.to_s, *@operation&.to_s].join("\n  ")}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  logs: #{log_dir}" if failed?
       "seed #{@seed}: ok, #{"#{@operation}, " if @operation}#{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery_method} in #{@seconds} s" \
-        "#{", lost in data that the operator abandoned: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer" if @transactions}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
+        "#{", lost with a forced bootstrap or a destroyed disk: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer" if @transactions}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
     end
 
     private
@@ -255,6 +270,12 @@ module Chaos
       save_report
     rescue Lab::Error, SystemCallError => e
       @failures << "could not save all logs: #{e.message}"
+    end
+
+    # The model's quorum rule is checked against these logs: see `src/model/quorum_traces.rs`.
+    def save_server_logs
+      directory = FileUtils.mkdir_p(File.join(Lab::RELEASE, 'target', 'chaos', 'server-logs')).first
+      @server_logs.each { |member, log| File.binwrite(File.join(directory, "#{File.basename(log_dir)}-#{member.tr('/', '-')}.log"), log.read) }
     end
 
     def save_report

@@ -5,7 +5,16 @@ require_relative '../lab.d/connection'
 module Chaos
   # Records acknowledged writes, read anomalies and connection errors.
   class Ledger
-    Entry = Struct.new(:writer, :number, :at)
+    # An acknowledged write. `member` is the server that committed it, and `max_seqno` that server's position just
+    # afterwards, or nil if the connection was lost first.
+    Write = Struct.new(:writer, :number, :at, :member, :max_seqno, keyword_init: true) do
+      def id = "#{writer}-#{number}"
+    end
+    # A wrong answer to a read. `write` is the acknowledged write that the answer lacked, if that was the fault.
+    Violation = Struct.new(:description, :write) do
+      def to_s = description
+    end
+
     attr_reader :entries, :transfers, :violations, :connection_errors, :newest
     attr_accessor :reads, :reconnect_reads
 
@@ -14,9 +23,9 @@ module Chaos
       @reconnect_reads = 0
     end
 
-    def record_write(writer, number)
-      @entries << Entry.new(writer, number, Time.now)
-      @newest[writer] = number
+    def record_entry(write)
+      @entries << write
+      @newest[write.writer] = write
     end
 
     # The longest time without any acknowledged write, in seconds.
@@ -37,7 +46,7 @@ module Chaos
 
     def initialize(lab, name)
       @lab, @name, @ledger, @clients = lab, name, Ledger.new, {}
-      # For each writer's instance, the table and WHERE clause that find its last acknowledged write.
+      # For each writer's instance, its last acknowledged write, and the table and WHERE clause that find it.
       @last_write = {}
     end
 
@@ -110,44 +119,49 @@ module Chaos
     def with_session(instance, on_connect: nil)
       session = Lab::Connection.new(@lab, address(instance), user: 'chaos', password: PASSWORD, timeout: QUERY_TIMEOUT)
       on_connect&.call(session, instance)
-      yield session until @stopping
+      member = session.query("SELECT #{Lab::MEMBER_NAME}").dig(0, 0)
+      yield session, member until @stopping
     ensure
       session&.close
     end
 
     def writer(instance, on_connect: nil)
       @numbers ||= Hash.new(0)
-      with_session(instance, on_connect: on_connect) do |session|
+      with_session(instance, on_connect: on_connect) do |session, member|
         # A standby would refuse the write, and reconnecting costs a TLS handshake.
         next sleep(RECONNECT_DELAY) if @lab.members.include?(instance) && session.query('SELECT @@read_only') == [['1']]
-        number = @numbers[instance] += 1
-        number % 4 == 0 ? transfer(session, instance, number) : write(session, instance, number)
+        write = Ledger::Write.new(writer: writer_name(instance), number: @numbers[instance] += 1, member: member)
+        location = write.number % 4 == 0 ? transfer(session, write) : insert(session, write)
+        @last_write[instance] = [write, location]
+        write.max_seqno = Integer(session.query("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").dig(0, 1))
         sleep 0.05
       end
     end
 
-    def write(session, instance, number)
-      session.query("INSERT INTO chaos.entries VALUES ('#{writer_name(instance)}', #{number})")
-      @ledger.record_write(writer_name(instance), number)
-      @last_write[instance] = "chaos.entries WHERE writer = '#{writer_name(instance)}' AND n = #{number}"
+    def insert(session, write)
+      session.query("INSERT INTO chaos.entries VALUES ('#{write.writer}', #{write.number})")
+      write.at = Time.now
+      @ledger.record_entry(write)
+      "chaos.entries WHERE writer = '#{write.writer}' AND n = #{write.number}"
     end
 
-    def transfer(session, instance, number)
-      id, amount = "#{writer_name(instance)}-#{number}", 1 + rand(9)
+    def transfer(session, write)
+      amount = 1 + rand(9)
       payer, payee = (0...ACCOUNTS).to_a.sample(2)
       session.query('START TRANSACTION', "UPDATE chaos.accounts SET balance = balance - #{amount} WHERE id = #{payer}",
                   "UPDATE chaos.accounts SET balance = balance + #{amount} WHERE id = #{payee}",
-                  "INSERT INTO chaos.transfers VALUES ('#{id}', #{payer}, #{payee}, #{amount})", 'COMMIT')
-      @ledger.transfers << id
-      @last_write[instance] = "chaos.transfers WHERE id = '#{id}'"
+                  "INSERT INTO chaos.transfers VALUES ('#{write.id}', #{payer}, #{payee}, #{amount})", 'COMMIT')
+      write.at = Time.now
+      @ledger.transfers << write
+      "chaos.transfers WHERE id = '#{write.id}'"
     end
 
-    # Checks that a new connection through a proxy sees the client's last acknowledged write without a causal read. Like
-    # other read anomalies, a violation is tolerated if the operator abandoned data.
+    # Checks that a new connection through a proxy sees the client's last acknowledged write without a causal read.
     def check_read_your_writes(session, proxy)
-      last_write = @last_write[proxy] or return
-      count, member = session.query('SET SESSION wsrep_sync_wait = 0', "SELECT COUNT(*), #{Lab::MEMBER_NAME} FROM #{last_write}").first
-      violation('stale', proxy, "after a reconnect, #{member} has no row in #{last_write}") if count.to_i.zero?
+      write, location = @last_write[proxy]
+      return unless write
+      count, member = session.query('SET SESSION wsrep_sync_wait = 0', "SELECT COUNT(*), #{Lab::MEMBER_NAME} FROM #{location}").first
+      violation('stale', proxy, "after a reconnect, #{member} has no row in #{location}", write) if count.to_i.zero?
       @ledger.reconnect_reads += 1
     end
 
@@ -163,8 +177,12 @@ module Chaos
         sum = rows.delete('sum').to_i
         violation('sum', instance, "#{sum} instead of #{ACCOUNTS * INITIAL_BALANCE}") if sum != ACCOUNTS * INITIAL_BALANCE
         found = rows.transform_values(&:to_i)
-        seen.merge(known) { |_, a, b| [a, b].max }.each do |writer, number|
-          violation(causal ? 'causal' : 'monotonic', instance, "#{writer} #{found[writer].inspect} after #{number}") if (found[writer] || 0) < number
+        found.default = 0
+        seen.each do |writer, number|
+          violation('monotonic', instance, "#{writer} #{found[writer]} after #{number}") if found[writer] < number
+        end
+        known.each do |writer, write|
+          violation('causal', instance, "#{writer} #{found[writer]} after #{write.number}", write) if found[writer] < write.number
         end
         seen.merge!(found)
         @ledger.reads += 1
@@ -172,6 +190,8 @@ module Chaos
       end
     end
 
-    def violation(kind, instance, what) = @ledger.violations << "#{Time.now.utc.strftime('%T.%L')} #{kind} read on #{instance}: #{what}"
+    def violation(kind, instance, what, write = nil)
+      @ledger.violations << Ledger::Violation.new("#{Time.now.utc.strftime('%T.%L')} #{kind} read on #{instance}: #{what}", write)
+    end
   end
 end

@@ -150,6 +150,14 @@ class Lab
     @network.drop(from: number(other), at: number(one)) unless one_way
   end
 
+  # Cuts these links, each a pair of instance names, and heals all others.
+  def cut_only(links)
+    instances.each do |instance|
+      peers = links.select { |link| link.include?(instance) }.flatten - [instance]
+      @network.drop_only(from: peers.map { |peer| number(peer) }, at: number(instance))
+    end
+  end
+
   # Drops incoming packets for one TCP port until `heal`.
   def close_port(instance, port) = @network.close(port, at: number(instance))
 

@@ -12,6 +12,7 @@ class Lab
     NAME_SERVER = "#{PREFIX}1".freeze
     # VMs boot in parallel, and only one of them may create the switch.
     BUILD_MUTEX = Mutex.new
+    DROP_CHAIN = 'add table inet cut; add chain inet cut in { type filter hook input priority 0; policy accept; }'
 
     def initialize(lab) = @lab = lab
 
@@ -46,6 +47,12 @@ class Lab
     def close(port, at:) = add_drop_rule("tcp dport #{port}", at)
     def drop_randomly(percent, at:) = add_drop_rule("iifname eth0 numgen random mod 10000 < #{(percent * 100).round}", at)
 
+    # Replaces the drop rules of VM `at` in one transaction, so that no packet passes in between.
+    def drop_only(from:, at:)
+      rules = from.map { |number| "add rule inet cut in ip saddr #{address(number)} drop" }
+      Lab.run!('ip', 'netns', 'exec', namespace(at), 'nft', [DROP_CHAIN, 'flush chain inet cut in', *rules].join('; '))
+    end
+
     def heal(number)
       Lab.run!('ip', 'netns', 'exec', namespace(number), 'nft', 'add table inet cut; delete table inet cut') if exist?(namespace(number))
     end
@@ -57,8 +64,7 @@ class Lab
     private
 
     def add_drop_rule(match, at)
-      table = 'add table inet cut; add chain inet cut in { type filter hook input priority 0; policy accept; }'
-      Lab.run!('ip', 'netns', 'exec', namespace(at), 'nft', "#{table}; add rule inet cut in #{match} drop")
+      Lab.run!('ip', 'netns', 'exec', namespace(at), 'nft', "#{DROP_CHAIN}; add rule inet cut in #{match} drop")
     end
 
     def build_switch

@@ -47,7 +47,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.power_off(2)
     start_all([0, 1])
-    expect(follow_advice(/MembersUnreachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
+    expect(follow_advice(/MembersUnreachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).excluded).to eq(['mysql/2'])
     lab.power_on(2)
     lab.start(2, await: false)
     follow_advice(/./, needs_operator: false)
@@ -141,7 +141,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.members.each { |i| lab.exec(i, 'sh', '-c', "rm -rf #{data_path(i)}") }
     start_all
-    expect(follow_advice(/no member has data/).abandoned).not_to be_empty
+    expect(follow_advice(/no member has data/).excluded).not_to be_empty
     ledger.clear
   end
 
@@ -153,12 +153,12 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     lab.power_off(0, 1)
     lab.power_on(2)
     lab.start(2, await: false)
-    expect(follow_advice(/MembersUnreachable/, until_healthy: %w[mysql/2]).abandoned).to match_array(%w[mysql/0 mysql/1])
+    expect(follow_advice(/MembersUnreachable/, until_healthy: %w[mysql/2]).excluded).to match_array(%w[mysql/0 mysql/1])
     lab.power_off(2)
     remove_saved_views
     lab.power_on(*lab.members)
     lab.members.each { |i| lab.start(i, await: false) }
-    expect(follow_advice(/Diverged: the members were bootstrapped separately/).abandoned).not_to be_empty
+    expect(follow_advice(/Diverged: the members were bootstrapped separately/).excluded).not_to be_empty
     expect_nothing_lost
   end
 
@@ -168,7 +168,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     wait('a view of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
     lab.power_off(0, 1)
     lab.power_on(0, 1)
-    expect(follow_advice(/MembersUnreachable: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
+    expect(follow_advice(/MembersUnreachable: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).excluded).to eq(['mysql/2'])
     lab.power_on(2)
     follow_advice(/./, needs_operator: false)
     expect_nothing_lost

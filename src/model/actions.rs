@@ -1,7 +1,6 @@
 //! The transitions of the model: faults, which consume the fault budget, and the steps of supervisors, coordinators,
 //! the operator and Galera.
 
-use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 use protocol::coordinator::{BootstrapAttempt, CommandResult, Coordinator, CoordinatorCommand, MemberCommand};
 use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof};
@@ -15,6 +14,7 @@ use protocol::types::observation::StartMode;
 use crate::coordinator::{execute_coordinator_command, feed_result_to_coordinator, run_next_coordinator_command};
 use crate::world::{
     EffectInterruption, SimCoordinator, SimGrastate, SimNode, SimServerState, SimVmState, SimWorld, member_indices,
+    to_bitset,
 };
 use crate::{OverridableRules, observe, operator};
 
@@ -37,11 +37,19 @@ pub enum ModelAction {
     /// The member gets a new VM with an empty disk.
     Recreate(usize),
     DeleteGvwstate(usize),
+    /// The server gets SIGTERM without its supervisor, as when its VM shuts down.
+    Terminate(usize),
+    FinishStop(usize),
     Isolate(usize),
+    /// The partition between the sides of these two nodes heals.
+    Reconnect(usize, usize),
     HealNetwork,
     /// The partition heals for Galera, but not yet for the agents.
     HealGaleraLinkOnly,
     DecideStart(usize),
+    RunArbitrator(usize),
+    /// A running joiner applies its IST, but is not Joined yet.
+    ReceiveIst(usize),
     CompleteTransfer(usize),
     /// No donor can serve this joiner by IST, so an SST starts to overwrite its data.
     FallBackToSst(usize),
@@ -110,11 +118,14 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
     if world.write_budget > 0 && !world.primary_components().is_empty() {
         actions.push(ModelAction::Commit);
     }
-    if world.isolated_member.is_some() {
+    if world.is_partitioned() {
         actions.push(ModelAction::HealNetwork);
         actions.extend(
             (world.galera_may_heal_first && !world.galera_link_healed).then_some(ModelAction::HealGaleraLinkOnly),
         );
+        let sides: Vec<usize> = world.network_sides.iter().map(|side| side.trailing_zeros() as usize).collect();
+        let pairs = sides.iter().flat_map(|i| sides.iter().filter(move |j| i < j).map(|j| (*i, *j)));
+        actions.extend(pairs.filter(|_| sides.len() > 2).map(|(i, j)| ModelAction::Reconnect(i, j)));
     }
     actions.extend(
         world
@@ -131,7 +142,7 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
         has_apply_backlog(n)
             && (!n.last_commit_flushed || matches!(n.server, SimServerState::Live { origin_recorded: true, .. }))
     };
-    if world.nodes.iter().any(|n| applies(n)) {
+    if world.members().any(applies) {
         actions.push(ModelAction::ApplyBacklog);
     }
     actions.extend((0..world.coordinators.len()).map(ModelAction::StepCoordinator));
@@ -144,6 +155,8 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
             .filter(|index| world.coordinators[*index].is_evaluating_proof())
             .map(ModelAction::DeliverStalePoll),
     );
+    actions
+        .extend(world.arbitrator().map(|i| if up(i) { ModelAction::RunArbitrator(i) } else { ModelAction::Boot(i) }));
     for i in world.member_range() {
         let node = &world.nodes[i];
         match node.server {
@@ -152,8 +165,10 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
                 actions.push(ModelAction::DecideStart(i))
             }
             SimServerState::Down => {}
-            SimServerState::Joining { .. } if world.find_donor(i).is_some() => {
-                actions.push(ModelAction::CompleteTransfer(i))
+            SimServerState::Stopping(_) => actions.push(ModelAction::FinishStop(i)),
+            SimServerState::Joining { has_served, .. } if world.find_donor(i).is_some() => {
+                actions.push(ModelAction::CompleteTransfer(i));
+                actions.extend(has_served.then_some(ModelAction::ReceiveIst(i)));
             }
             // The coordinator of a joint bootstrap stops its members long before their own timeout expires.
             SimServerState::PcRecovering
@@ -184,7 +199,7 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
         actions.extend((world.may_restore_backup && up(i)).then_some(ModelAction::RestoreBackup(i)));
         let idle = node.server == SimServerState::Down && node.commits.is_some() && node.fence.is_none();
         // Galera would merge a manual bootstrap with a running or starting server, regardless of their data.
-        let quiet = world.nodes.iter().all(|n| n.server == SimServerState::Down)
+        let quiet = world.members().all(|n| n.server == SimServerState::Down)
             && world.coordinators.iter().all(|c| c.bootstrap_sequence().is_none());
         if world.may_bootstrap_manually && (up(i) || node.vm == SimVmState::Stopped) && idle && quiet {
             actions.push(ModelAction::ManualBootstrap(i));
@@ -199,6 +214,17 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
     if world.only_interruption_faults {
         return add_interrupted_variants(world, actions);
     }
+    if world.network_may_fail && (world.only_partition_faults || !world.is_partitioned()) {
+        actions.extend(
+            world.node_range().filter(|i| up(*i) && world.network_side_of(*i) != 1 << i).map(ModelAction::Isolate),
+        );
+    }
+    if world.only_partition_faults {
+        return;
+    }
+    actions.extend(
+        world.arbitrator().filter(|i| up(*i)).map(|member| ModelAction::PowerOff { member, loses_unflushed: false }),
+    );
     if world.member_range().any(up) {
         actions.extend([
             ModelAction::PowerLoss { loses_unflushed: false },
@@ -222,20 +248,21 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
                 actions.push(ModelAction::PowerOff { member: i, loses_unflushed: true });
             }
             actions.extend(node.is_being_promoted().then_some(ModelAction::DropPromotion(i)));
-            if world.network_may_fail && world.isolated_member.is_none() {
-                actions.push(ModelAction::Isolate(i));
-            }
+            actions.extend((world.slow_stops && node.is_primary()).then_some(ModelAction::Terminate(i)));
             if world.agents_may_fail && world.failed_agent.is_none() {
                 actions.push(ModelAction::FailAgent(i));
             }
             if world.agents_may_fail
-                && matches!(node.server, SimServerState::PcRecovering | SimServerState::Joining { .. })
+                && matches!(
+                    node.server,
+                    SimServerState::PcRecovering | SimServerState::Joining { has_served: false, .. }
+                )
             {
                 actions.push(ModelAction::RestartSupervisor(i));
             }
             if matches!(node.server, SimServerState::Joining { .. }) {
                 actions.push(ModelAction::PowerOff { member: i, loses_unflushed: true });
-                if node.last_run.is_ist {
+                if node.last_run.is_ist && !node.accepts_sql() {
                     actions.push(ModelAction::FallBackToSst(i));
                 }
             }
@@ -337,7 +364,7 @@ fn bootstrap_manually(world: &mut SimWorld, i: usize) {
     // A manual bootstrap bypasses the protocol. The only remaining guarantee is that no data gets overwritten.
     world.operator_caused_split_brain = true;
     let node = &mut world.nodes[i];
-    // The server has a new gcomm connection, and the supervisor did not start its process.
+    // Even if `gvwstate.dat` supplies the gcomm UUID, Galera changes its incarnation number, which the model omits.
     node.member_state.origin.recorded_gcomm_uuid = Some(Uuid::NIL);
     (node.vm, node.grastate.has_state_uuid, node.grastate.safe_to_bootstrap) = (SimVmState::Up, true, true);
     let position = node.data_position();
@@ -382,7 +409,7 @@ pub fn apply_action_and_probe_servers(rules: &OverridableRules, world: &mut SimW
             SimServerState::Live { .. } | SimServerState::Joining { .. } => {
                 record_operator_accepted_loss(world, i, &accepted)
             }
-            SimServerState::Down => {}
+            SimServerState::Down | SimServerState::Stopping(_) => {}
         }
     }
     let may_retry_force = world.pending_force_retry.is_some()
@@ -409,12 +436,13 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             world.power_lost = true;
             // All members fail simultaneously, so no intermediate view forms.
             for node in &mut world.nodes {
+                node.group.has_quorum = false;
                 if let SimServerState::Live { primary, .. } = &mut node.server {
                     *primary = false;
                 }
             }
             world
-                .member_range()
+                .node_range()
                 .filter(|i| world.nodes[*i].vm == SimVmState::Up)
                 .collect::<Vec<_>>()
                 .into_iter()
@@ -434,7 +462,9 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
         }
         ModelAction::Boot(i) => {
             world.nodes[i].vm = SimVmState::Up;
-            world.recover_position(i);
+            if !world.is_arbitrator(i) {
+                world.recover_position(i);
+            }
         }
         ModelAction::Recreate(i) => {
             spend_fault(world);
@@ -444,7 +474,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             (node.grastate, node.last_run, node.partial_sst, node.previous_member_state) =
                 (SimGrastate::default(), Default::default(), false, None);
             node.gvwstate_corrupt = false;
-            if world.nodes.iter().all(|n| n.commits.is_none()) {
+            if world.members().all(|n| n.commits.is_none()) {
                 // The last copy of the data is gone, and with it all evidence that the commits existed.
                 world.acknowledged_commits.clear();
             }
@@ -453,15 +483,25 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             spend_fault(world);
             world.nodes[i].saved_view = None;
             // If a member is empty, the saved view was the only evidence of what that member had.
-            world.disk_lost |= world.nodes.iter().any(|n| n.commits.is_none());
+            let is_one_empty = world.members().any(|n| n.commits.is_none());
+            world.disk_lost |= is_one_empty;
         }
         ModelAction::CorruptGvwstate(i) => {
             apply_action(rules, world, &ModelAction::DeleteGvwstate(i));
             world.nodes[i].gvwstate_corrupt = true;
         }
+        ModelAction::Terminate(i) => {
+            spend_fault(world);
+            world.terminate_server(i);
+        }
+        ModelAction::FinishStop(i) => world.finish_stop(i),
+        ModelAction::Reconnect(i, j) => {
+            world.set_network_side(world.network_side_of(i) | world.network_side_of(j));
+            world.on_network_change();
+        }
         ModelAction::Isolate(i) => {
             spend_fault(world);
-            world.isolated_member = Some(i);
+            world.set_network_side(1 << i);
             if world.partitions_are_partial {
                 world.split_into_single_members(i);
             }
@@ -472,7 +512,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             world.on_network_change();
         }
         ModelAction::HealNetwork => {
-            (world.isolated_member, world.galera_link_healed) = (None, false);
+            world.set_network_side(to_bitset(world.node_range()));
             world.on_network_change();
         }
         ModelAction::DecideStart(i) => {
@@ -480,6 +520,10 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             world.auto_started_in_maintenance |= world.maintenance_on && !decision.is_noop();
             let effects = world.transitions(i).on_start_decision(&decision, &world.start_inputs(i), &peers);
             world.execute_effects_and_recover(i, effects);
+        }
+        ModelAction::RunArbitrator(i) => world.run_arbitrator(i),
+        ModelAction::ReceiveIst(i) => {
+            world.find_donor(i).into_iter().for_each(|donor| world.copy_data_from_donor(donor, i))
         }
         ModelAction::CompleteTransfer(i) => world.complete_transfer(i),
         ModelAction::FallBackToSst(i) => {
@@ -629,28 +673,24 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
 /// a member is isolated or a fence has not expired.
 pub fn is_deadlock_free(rules: &OverridableRules, world: &SimWorld) -> bool {
     // If no member reached a checkpoint in the newest view, there is no bound on what an empty member had.
-    let newest = world
-        .nodes
-        .iter()
-        .filter_map(|n| n.saved_view.as_ref().or(n.member_state.last_view.view.as_ref()))
-        .max_by_key(|v| v.seq);
-    let checkpointed_in = |view: &SavedView| {
-        world.nodes.iter().any(|n| n.member_state.last_view.apply_checkpoint.is_some_and(|c| c.view == view.id()))
-    };
-    let empty = world.nodes.iter().any(|n| n.commits.is_none());
+    let is_checkpointed = |n: &SimNode| n.member_state.last_view.apply_checkpoint.map(|c| c.view) == world.newest_view;
+    let is_empty_member_unbounded = world.members().any(|n| n.commits.is_none())
+        && world.newest_view.is_some()
+        && !world.members().any(is_checkpointed);
     let excused = world.operator_intervened
         || world.failed_agent.is_some()
-        || world.nodes.iter().any(|n| has_apply_backlog(n) || n.stale_view.is_some())
+        || world.members().any(|n| has_apply_backlog(n) || n.stale_view.is_some())
         // An unreadable state file blocks any bootstrap until the operator decides.
         || world.nodes.iter().any(|n| n.member_state.read_error().is_some())
         || world.maintenance_on
         || world.disk_lost
-        || empty && newest.is_some_and(|view| !checkpointed_in(view))
-        || world.isolated_member.is_some()
+        || is_empty_member_unbounded
+        || world.is_partitioned()
+        || world.arbitrator().is_some_and(|i| is_arbitrator_busy(world, i))
         || !world.coordinators.is_empty()
-        || world.nodes.iter().any(|n| {
+        || world.members().any(|n| {
             let recording_origin = matches!(n.server, SimServerState::Live { primary: true, origin_recorded: false, .. });
-            let progresses = matches!(n.server, SimServerState::PcRecovering | SimServerState::Joining { .. });
+            let progresses = matches!(n.server, SimServerState::PcRecovering | SimServerState::Joining { .. } | SimServerState::Stopping(_));
             n.vm != SimVmState::Up || n.fence.is_some() || progresses || recording_origin || n.member_state.pending_epoch().is_some()
         });
     if excused {
@@ -666,18 +706,26 @@ pub fn is_deadlock_free(rules: &OverridableRules, world: &SimWorld) -> bool {
     if primary { outside_primary.all(progresses) } else { outside_primary.any(progresses) }
 }
 
+/// Returns whether the arbitrator on node `i` is about to start or stop `garbd`.
+fn is_arbitrator_busy(world: &SimWorld, i: usize) -> bool {
+    let mut after = world.clone();
+    after.run_arbitrator(i);
+    world.nodes[i].vm == SimVmState::Up && after.nodes[i].server != world.nodes[i].server
+}
+
 fn commit_write(world: &mut SimWorld) {
     let Some(members) = world.primary_components().first().copied() else { return };
     world.write_budget -= 1;
     let id = world.next_commit_id;
     world.next_commit_id += 1;
     world.acknowledged_commits.push(id);
-    let serving: Vec<usize> = member_indices(members).filter(|i| world.nodes[*i].accepts_sql()).collect();
+    let serving: Vec<usize> = member_indices(members).filter(|i| world.nodes[*i].is_primary()).collect();
     for (index, i) in serving.into_iter().enumerate() {
+        let is_arbitrator = world.is_arbitrator(i);
         let node = &mut world.nodes[i];
         node.commits.get_or_insert_default().push(id);
         // Only the member that acknowledged the commit has flushed it.
-        node.last_commit_flushed = index == 0;
+        node.last_commit_flushed = index == 0 || is_arbitrator;
     }
 }
 
@@ -698,7 +746,7 @@ pub fn record_operator_accepted_loss(world: &mut SimWorld, i: usize, accepted: &
     let named = |j: usize| accepted.contains(&format!("mysql/{j}"));
     let is_left_out = |j: usize| world.excluded_from_restore.map_or(named(j), |missing| missing & 1 << j != 0);
     let left_out = world.member_range().filter(|j| is_left_out(*j) && world.nodes[*j].commits.is_some());
-    let majority = 2 * left_out.count() > world.nodes.len();
+    let majority = 2 * left_out.count() > world.member_range().len();
     world.operator_caused_split_brain |= majority;
     let kept = world.nodes[i].commits.clone().unwrap_or_default();
     let discarded: Vec<u8> = world.acknowledged_commits.iter().filter(|c| !kept.contains(c)).copied().collect();

@@ -186,7 +186,8 @@ fn can_make_progress(rules: &OverridableRules, world: &SimWorld, i: usize) -> bo
         _ if node.vm != SimVmState::Up || node.stale_view.is_some() => true,
         // PC recovery either completed when the server started, or waits for a member that will not come.
         SimServerState::PcRecovering => false,
-        SimServerState::Joining { .. } | SimServerState::Live { primary: true, origin_recorded: false, .. } => true,
+        SimServerState::Joining { .. } | SimServerState::Stopping(_) => true,
+        SimServerState::Live { primary: true, origin_recorded: false, .. } => true,
         SimServerState::Live { primary: true, .. } => false,
         SimServerState::Live { .. } => node.is_being_promoted() || world.retry_or_finish_promotion(i).is_some(),
         SimServerState::Down => {
@@ -273,7 +274,7 @@ fn deliver_message(
     let context = RequestContext {
         operation_id,
         phase: observe::supervisor_phase(node),
-        server_running: node.server != SimServerState::Down,
+        server_running: !matches!(node.server, SimServerState::Down | SimServerState::Stopping(_)),
         is_non_primary: matches!(node.server, SimServerState::Live { primary: false, .. }),
         position_status: &position_status,
         awaiting_joint_view: node.has_unformed_synthetic_view(),

@@ -5,20 +5,18 @@
 //! [`protocol::supervisor::transitions`], whose effects run one at a time and can be interrupted by a power loss or a
 //! disk error.
 //!
-//! Simplifications:
-//! - A member polls its peers and acts in one step. Only the coordinator's messages are separate steps.
-//! - A member keeps its gcomm UUID, unless a synthetic view gives it a new one.
-//! - A member that starts without a saved view does not count as a member of any earlier view.
+//! A member polls its peers and acts in one step. Only the coordinator's messages are separate steps.
 //!
 //! Modules:
 //! - `world`, `actions`: the state of the model and its transitions.
-//! - `galera_sim`, `promotion`: simulated Galera.
-//! - `supervisor`, `coordinator`, `operator`, `observe`: adapters between the model and the production code.
-//! - `tests`, `effect_order_check`, `eviction_check`, `writer_check`: the model runs.
+//! - `galera_sim`, `quorum`, `promotion`: simulated Galera.
+//! - `supervisor`, `coordinator`, `arbitrator`, `operator`, `observe`: adapters between the model and the production code.
+//! - `tests`, `stale_node_tests`, `effect_order_check`, `eviction_check`, `writer_check`: the model runs.
 //! - `proptests`, `regressions`: tests that span several rules and do not use the model checker.
 #![cfg(test)]
 
 mod actions;
+mod arbitrator;
 mod coordinator;
 mod effect_order_check;
 mod eviction_check;
@@ -27,7 +25,10 @@ mod observe;
 mod operator;
 mod promotion;
 mod proptests;
+mod quorum;
+mod quorum_traces;
 mod regressions;
+mod stale_node_tests;
 mod stall_check;
 mod supervisor;
 mod tests;
@@ -41,12 +42,13 @@ use protocol::fixtures::cluster_of_size;
 use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, prove_forced};
 use protocol::rules::start_decision::{self, NonPrimaryDecision, StartDecision, WaitReason};
 use protocol::types::auto_recovery_property::AutoRecovery;
-use protocol::types::cluster_topology::{ClusterTopology, Member};
+use protocol::types::cluster_topology::{Arbitrator, ClusterTopology, Member};
 use protocol::types::fence::Fence;
 use protocol::types::observation::{Observation, PeerStatus, PollResult};
 use stateright::{Model, Property};
 
 use crate::actions::ModelAction;
+use crate::arbitrator::ARBITRATOR_NAME;
 use crate::world::{SimCoordinator, SimWorld};
 
 /// Hooks through which a test can weaken a production rule, to verify that the checker then finds a violation.
@@ -71,8 +73,14 @@ impl OverridableRules {
     };
 
     fn cluster_for(world: &SimWorld) -> &'static ClusterTopology {
-        static CLUSTERS_BY_SIZE: OnceLock<Vec<ClusterTopology>> = OnceLock::new();
-        &CLUSTERS_BY_SIZE.get_or_init(|| (0..9).map(cluster_of_size).collect())[world.nodes.len()]
+        static CLUSTERS_BY_SIZE: OnceLock<Vec<[ClusterTopology; 2]>> = OnceLock::new();
+        let without_and_with_arbitrator = |size| {
+            let arbitrator =
+                Arbitrator { name: ARBITRATOR_NAME.into(), id: String::new(), az: None, address: String::new() };
+            [cluster_of_size(size), ClusterTopology { arbitrators: vec![arbitrator], ..cluster_of_size(size) }]
+        };
+        let clusters = CLUSTERS_BY_SIZE.get_or_init(|| (0..9).map(without_and_with_arbitrator).collect());
+        &clusters[world.member_range().len()][usize::from(world.has_arbitrator)]
     }
 
     fn distort_statuses(&self, statuses: Vec<PeerStatus>, check: FenceCheck) -> Vec<PeerStatus> {
@@ -195,8 +203,7 @@ impl Model for ProtocolModel {
             }),
             // Covers: G2, G10, H13
             Property::always(PRIMARY_HAS_ACKNOWLEDGED_COMMITS, |_: &ProtocolModel, world: &SimWorld| {
-                world.operator_caused_split_brain
-                    || world.primary_components().iter().all(|members| world.has_all_acknowledged_commits(*members))
+                world.operator_caused_split_brain || world.primary_nodes_have_acknowledged_commits()
             }),
             // Covers: A1, A4, A10
             Property::always(ONLY_NAMED_DATA_DISCARDED, |_: &ProtocolModel, world: &SimWorld| {

@@ -9,18 +9,22 @@ use galera::gvwstate::SavedView;
 use galera::log_markers::LogMarkerKind;
 use galera::position::Position;
 use galera::uuid::Uuid;
-use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use galera::wsrep_recover::RecoveredPosition;
-use protocol::fixtures::{STATE_UUID, down_member, member, primary_member, refusing_peer, running, unreachable_peer};
+use protocol::fixtures::{down_member, member, primary_member, refusing_peer, unreachable_peer};
 use protocol::rules::position::{
-    DatadirInspection, LastRunEvidence, determine_offline_position, has_unrecorded_bootstrap, joint_view_never_formed,
+    DatadirInspection, LastRunEvidence, determine_offline_position, determine_position_status,
+    discard_outdated_start_position, has_unrecorded_bootstrap, joint_view_never_formed,
 };
 use protocol::state::DatadirFingerprint;
 use protocol::types::datadir::{DatadirState, FileState};
 use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase};
-use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use protocol::types::server_process::ServerProcess;
 
-use crate::world::{CopyOnWrite, MemberBitset, SimNode, SimServerState, SimVmState, SimWorld, member_indices};
+use crate::world::{
+    CopyOnWrite, MemberBitset, SimNode, SimServerState, SimStop, SimVmState, SimWorld, SupervisorMutation,
+    member_indices,
+};
 
 pub fn grastate_file(node: &SimNode) -> FileState<Grastate> {
     if node.commits.is_none() {
@@ -60,6 +64,7 @@ pub fn reported_component(node: &SimNode) -> Option<(MemberBitset, bool)> {
     match (&node.stale_view, node.server) {
         (Some(stale), _) => Some((stale.component, true)),
         (None, SimServerState::Live { component, primary, .. }) => Some((component, primary)),
+        (None, SimServerState::Joining { component, has_served: true }) => Some((component, true)),
         _ => None,
     }
 }
@@ -107,12 +112,21 @@ pub fn inspect_datadir(node: &SimNode) -> DatadirInspection {
     }
 }
 
+/// Everything besides a member's own state that its observation depends on.
+#[derive(PartialEq, Eq, Hash)]
+struct ObservationContext {
+    member: usize,
+    node_count: usize,
+    has_arbitrator: bool,
+    maintenance_on: bool,
+    trusts_start_position: bool,
+}
+
 type ObservationCache = HashMap<CopyOnWrite<SimNode>, Arc<Observation>>;
 
 thread_local! {
-    /// Observations, keyed by member index, cluster size and maintenance mode. Most actions change only one member, so
-    /// the other observations can be reused.
-    static OBSERVATION_CACHE: RefCell<HashMap<(usize, usize, bool), ObservationCache>> = RefCell::default();
+    /// Most actions change only one member, so the other observations can be reused.
+    static OBSERVATION_CACHE: RefCell<HashMap<ObservationContext, ObservationCache>> = RefCell::default();
 }
 
 /// Returns the observation that the agent of member `i` reports.
@@ -120,8 +134,15 @@ pub fn cached_observation(world: &SimWorld, i: usize) -> Arc<Observation> {
     /// Number of cached observations above which a cache is cleared. It limits the memory to a few hundred megabytes.
     const MAX_CACHE_ENTRIES: usize = 20_000;
     let node = &world.nodes[i];
-    OBSERVATION_CACHE.with_borrow_mut(|cache| {
-        let cache = cache.entry((i, world.nodes.len(), world.maintenance_on)).or_default();
+    let context = ObservationContext {
+        member: i,
+        node_count: world.nodes.len(),
+        has_arbitrator: world.has_arbitrator,
+        maintenance_on: world.maintenance_on,
+        trusts_start_position: world.mutation == Some(SupervisorMutation::TrustStartPosition),
+    };
+    let mut observation = OBSERVATION_CACHE.with_borrow_mut(|cache| {
+        let cache = cache.entry(context).or_default();
         if let Some(observation) = cache.get(node) {
             return Arc::clone(observation);
         }
@@ -131,77 +152,88 @@ pub fn cached_observation(world: &SimWorld, i: usize) -> Arc<Observation> {
         let observation = Arc::new(build_observation(world, i));
         cache.insert(node.clone(), Arc::clone(&observation));
         observation
-    })
-}
-
-fn build_observation(world: &SimWorld, i: usize) -> Observation {
-    let node = &world.nodes[i];
-    let n = u32::try_from(i).unwrap();
-    let seqno = node.commits.as_ref().map_or(0, |d| d.len() as u64);
-    let members = |group| -> Vec<u32> { member_indices(group).map(|m| u32::try_from(m).unwrap()).collect() };
-    let mut observation = match node.server {
-        SimServerState::Down => {
-            let mut observation = down_member(n, seqno);
-            observation.position_status = node.position_status.clone();
-            observation.sql = SqlProbe::Closed { reason: "down".into() };
-            observation
-        }
-        SimServerState::PcRecovering => running(n, seqno),
-        SimServerState::Joining { .. } => {
-            let mut observation = running(n, seqno);
-            if node.commits.is_none() || node.last_run.is_sst {
-                observation.position_status = PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, "");
-            }
-            observation
-        }
-        SimServerState::Live { .. } if reported_component(node).is_some_and(|(_, primary)| primary) => {
-            let group = reported_component(node).map_or(0, |(group, _)| group);
-            // A commit in the receive queue is delivered, but not yet counted in `wsrep_last_committed`.
-            let applied = if node.last_commit_flushed { seqno } else { seqno.saturating_sub(1) };
-            primary_member(n, applied, &members(group)).with_phase(SupervisorPhase::Serving)
-        }
-        SimServerState::Live { component, .. } => {
-            let observation = primary_member(n, seqno, &members(component))
-                .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized);
-            // Report an old view, so that the rules assume Galera has finished any merge that was possible.
-            observation.with_phase(SupervisorPhase::Serving).with_view_age(3600)
-        }
-    };
-    if node.state_uuid() != STATE_UUID && node.server != SimServerState::Down {
-        set_state_uuid(&mut observation, node.state_uuid());
-    }
-    if let Some(wsrep) = &mut observation.wsrep {
-        wsrep.gcomm_uuid = Some(node.gcomm_uuid);
-    }
-    if let Some(process) = &mut observation.process {
-        (process.pid, process.start_ticks) = (node.last_run.pid, 1);
-    }
-    // The agent waits for this with a causal read, which needs every member of the view to respond
-    // (`spec/cluster/durability_spec.rb`, A2).
-    observation.applied_all_delivered =
-        node.last_commit_flushed && observation.wsrep.is_some() && node.stale_view.is_none();
-    observation.disk = disk_snapshot(node);
-    observation.member_state = node.member_state.clone();
-    observation = observation.with_configured_cluster_size(u32::try_from(world.nodes.len()).unwrap());
-    if world.maintenance_on {
-        observation = observation.in_maintenance();
-    }
-    if let Some(fence) = &node.fence {
-        observation = observation.with_fence(fence.clone(), supervisor_phase(node));
+    });
+    if let Some(arbitrator) = world.arbitrator() {
+        Arc::make_mut(&mut observation).arbitrators = vec![world.poll_arbitrator(i, arbitrator)];
     }
     observation
 }
 
-fn set_state_uuid(observation: &mut Observation, state_uuid: Uuid) {
-    let moved = |position: Position| Position::new(state_uuid, position.seqno());
-    if let PositionStatus::Known { position, .. } = &mut observation.position_status {
-        *position = moved(*position).unwrap();
+/// Returns the status variables of member `i`; `None` if its server does not answer SQL.
+fn wsrep_status(world: &SimWorld, i: usize) -> Option<WsrepStatus> {
+    let node = &world.nodes[i];
+    let (component, is_primary) = reported_component(node)?;
+    // A commit in the receive queue is delivered, but not yet counted in `wsrep_last_committed`.
+    let queued = u64::from(is_primary && !node.last_commit_flushed);
+    let applied = node.commits.as_ref().map_or(0, |commits| commits.len() as u64).saturating_sub(queued);
+    let (cluster_status, local_state) = match node.server {
+        SimServerState::Joining { .. } => (WsrepClusterStatus::Primary, WsrepLocalState::Joining),
+        _ if is_primary => (WsrepClusterStatus::Primary, WsrepLocalState::Synced),
+        _ => (WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized),
+    };
+    let address = |j: usize| if world.is_arbitrator(j) { String::new() } else { format!("10.0.0.{j}:3306") };
+    Some(WsrepStatus {
+        cluster_size: component.count_ones(),
+        incoming_addresses: member_indices(component).map(address).collect::<Vec<_>>().join(","),
+        cluster_state_uuid: Some(node.state_uuid()),
+        local_state_uuid: Some(node.state_uuid()),
+        gcomm_uuid: Some(node.gcomm_uuid),
+        ..primary_member(0, applied, &[]).with_wsrep_state(cluster_status, local_state).wsrep?
+    })
+}
+
+/// Builds the observation from the same facts as the agent, and derives the position with the production rules.
+fn build_observation(world: &SimWorld, i: usize) -> Observation {
+    let node = &world.nodes[i];
+    let (wsrep, disk) = (wsrep_status(world, i), disk_snapshot(node));
+    let process = (node.server != SimServerState::Down).then(|| ServerProcess {
+        pid: node.last_run.pid,
+        start_ticks: 1,
+        has_new_cluster_flag: false,
+        is_offline_run: false,
+        start_position: node.start_position,
+        group_name: node.group_name.clone(),
+        has_sst_script: matches!(node.server, SimServerState::Joining { .. }) && node.last_run.is_sst,
+    });
+    let (member_state, offline_position) = (node.member_state.clone(), Some(&node.position_status));
+    let mut observation = Observation {
+        position_status: determine_position_status(
+            process.as_ref(),
+            wsrep.as_ref(),
+            &disk,
+            &member_state,
+            offline_position,
+            None,
+        ),
+        sql: if wsrep.is_some() {
+            SqlProbe::Open { latency_ms: 1 }
+        } else {
+            SqlProbe::Closed { reason: String::new() }
+        },
+        // The agent waits for this with a causal read, which needs every member of the view to respond
+        // (`spec/cluster/durability_spec.rb`, A2).
+        applied_all_delivered: node.last_commit_flushed && node.is_primary() && node.stale_view.is_none(),
+        process,
+        wsrep,
+        disk,
+        member_state,
+        ..down_member(u32::try_from(i).unwrap(), 0)
+    };
+    observation = observation.with_configured_cluster_size(u32::try_from(world.member_range().len()).unwrap());
+    observation = match &node.fence {
+        Some(fence) => observation.with_fence(fence.clone(), supervisor_phase(node)),
+        None => observation.with_phase(supervisor_phase(node)),
+    };
+    if observation.is_non_primary() {
+        // Report an old view, so that the rules assume Galera has finished any merge that was possible.
+        observation = observation.with_view_age(3600);
     }
-    if let Some(process) = &mut observation.process {
-        process.start_position = process.start_position.and_then(moved);
+    if world.maintenance_on {
+        observation = observation.in_maintenance();
     }
-    if let Some(wsrep) = &mut observation.wsrep {
-        (wsrep.cluster_state_uuid, wsrep.local_state_uuid) = (Some(state_uuid), Some(state_uuid));
+    match world.mutation {
+        Some(SupervisorMutation::TrustStartPosition) => observation,
+        _ => discard_outdated_start_position(observation),
     }
 }
 
@@ -209,8 +241,11 @@ pub fn supervisor_phase(node: &SimNode) -> SupervisorPhase {
     match node.server {
         SimServerState::Down if node.fence.is_some() => SupervisorPhase::Fenced,
         SimServerState::Down => SupervisorPhase::Waiting,
-        SimServerState::PcRecovering | SimServerState::Joining { .. } => SupervisorPhase::Starting,
-        SimServerState::Live { .. } => SupervisorPhase::Serving,
+        SimServerState::PcRecovering | SimServerState::Joining { has_served: false, .. } => SupervisorPhase::Starting,
+        SimServerState::Stopping(SimStop::Requested { .. }) => SupervisorPhase::Stopping,
+        SimServerState::Joining { .. } | SimServerState::Live { .. } | SimServerState::Stopping(SimStop::External) => {
+            SupervisorPhase::Serving
+        }
     }
 }
 
@@ -227,7 +262,8 @@ fn poll_member(world: &SimWorld, from: usize, target: usize) -> PeerStatus {
         SimVmState::Off => unreachable_peer(n),
         SimVmState::Stopped => PeerStatus { galera_port: Some(PortProbe::Refused), ..refusing_peer(n) },
         SimVmState::Up if !world.is_agent_reachable(from, target) => {
-            let port = if node.server == SimServerState::Down { PortProbe::Refused } else { PortProbe::Open };
+            let is_closed = matches!(node.server, SimServerState::Down | SimServerState::Stopping(_));
+            let port = if is_closed { PortProbe::Refused } else { PortProbe::Open };
             PeerStatus { galera_port: Some(port), ..unreachable_peer(n) }
         }
         SimVmState::Up => PeerStatus {

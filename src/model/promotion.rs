@@ -13,8 +13,7 @@ impl SimWorld {
     /// Makes the component of member `i` primary, even if the operation that requested it has just ended.
     pub fn complete_promotion(&mut self, i: usize) {
         let SimServerState::Live { component, primary: false, .. } = self.nodes[i].server else { return };
-        self.form_primary_component(component);
-        self.set_view_bootstrap_flag(component);
+        self.install_primary_view(component, true);
         self.merge_components();
     }
 

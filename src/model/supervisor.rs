@@ -22,8 +22,8 @@ use protocol::types::observation::{Observation, StartMode};
 use crate::effect_order_check::swap_effects;
 use crate::observe::{self, cached_observation, datadir_fingerprint, grastate_file, inspect_datadir};
 use crate::world::{
-    BACKUP_COMMITS, SimGrastate, SimNode, SimPromotion, SimServerState, SimVmState, SimWorld, SupervisorMutation,
-    member_indices, process_id,
+    BACKUP_COMMITS, SimGrastate, SimNode, SimPromotion, SimServerState, SimStop, SimVmState, SimWorld,
+    SupervisorMutation, member_indices, process_id,
 };
 
 pub const MEMBER_NAMES: [&str; 8] =
@@ -223,8 +223,8 @@ impl SimWorld {
     pub fn probe_server(&mut self, i: usize) {
         let node = &self.nodes[i];
         match node.server {
-            SimServerState::Down | SimServerState::PcRecovering => {}
-            SimServerState::Joining { .. } => {
+            SimServerState::Down | SimServerState::PcRecovering | SimServerState::Stopping(_) => {}
+            SimServerState::Joining { has_served: false, .. } => {
                 let (sst, is_ist) = (node.last_run.is_sst.then_some(UnsyncedSst::PossiblyTorn), node.last_run.is_ist);
                 let sample = JoinProgressSample {
                     transfer_after_pc_recovery: node.pc_recovery_baseline,
@@ -237,7 +237,7 @@ impl SimWorld {
                 // The model treats SST data as synced as soon as it is written.
                 self.update_state(i, MemberState::clear_unsynced_sst);
             }
-            SimServerState::Live { .. } => {
+            SimServerState::Live { .. } | SimServerState::Joining { .. } => {
                 let effects = self.transitions(i).on_probe(&self.server_snapshot(i));
                 self.execute_effects(i, effects);
             }
@@ -249,7 +249,11 @@ impl SimWorld {
 
     fn server_snapshot(&self, i: usize) -> ServerProbeResult<'_> {
         let is_primary = observe::reported_component(&self.nodes[i]).is_some_and(|(_, primary)| primary);
-        let local_state = if is_primary { WsrepLocalState::Synced } else { WsrepLocalState::Initialized };
+        let local_state = match self.nodes[i].server {
+            SimServerState::Joining { .. } => WsrepLocalState::Joining,
+            _ if is_primary => WsrepLocalState::Synced,
+            _ => WsrepLocalState::Initialized,
+        };
         ServerProbeResult {
             local_state,
             is_primary,
@@ -261,8 +265,8 @@ impl SimWorld {
 
     /// Stops the server of member `i` the way its supervisor would.
     pub fn stop_server(&mut self, i: usize, reason: &StopReason) {
-        if self.nodes[i].server == SimServerState::Down {
-            return;
+        if matches!(self.nodes[i].server, SimServerState::Down | SimServerState::Stopping(_)) {
+            return self.finish_stop(i);
         }
         // mariadbd ignores SIGTERM until it accepts SQL connections.
         let sql_was_open = self.nodes[i].accepts_sql();
@@ -283,24 +287,61 @@ impl SimWorld {
         };
         let ShutdownPlan { effects_before_signal, remaining_component, preserve_gvwstate } =
             self.transitions(i).plan_shutdown(&before_stop);
-        let start_mode =
-            if node.server == SimServerState::PcRecovering { StartMode::PcRecovery } else { StartMode::Join };
-        let view = node.saved_view.clone().filter(|_| preserve_gvwstate);
+        let is_pc_recovery =
+            node.server == SimServerState::PcRecovering || node.member_state.is_pc_recovery_in_progress();
+        let start_mode = if is_pc_recovery { StartMode::PcRecovery } else { StartMode::Join };
         if !self.execute_effects(i, effects_before_signal) {
             return;
         }
-        let clean_shutdown = if sql_was_open {
-            self.stop_server_gracefully(i);
-            self.nodes[i].saved_view = view;
-            let was_last_member = remaining_component == RemainingComponent::Empty;
-            self.nodes[i].data_position().map(|position| CleanShutdown { position, was_last_member })
-        } else {
+        if !sql_was_open {
             self.crash_server(i, true);
-            None
-        };
+            return self.on_server_exit(i, Some(reason), start_mode, None);
+        }
+        self.stop_server_gracefully(i);
+        let was_last_member = remaining_component == RemainingComponent::Empty;
+        let stop = SimStop::Requested { was_last_member, preserve_gvwstate };
+        match reason {
+            StopReason::FenceOwnerRequest(_) if self.slow_stops => {
+                self.nodes[i].server = SimServerState::Stopping(stop)
+            }
+            _ => self.on_clean_exit(i, stop, Some(reason)),
+        }
+    }
+
+    /// Sends SIGTERM to the server of member `i` without telling its supervisor.
+    pub fn terminate_server(&mut self, i: usize) {
+        self.stop_server_gracefully(i);
+        self.nodes[i].server = SimServerState::Stopping(SimStop::External);
+    }
+
+    /// Ends the process of member `i` if it is shutting down.
+    pub fn finish_stop(&mut self, i: usize) {
+        let SimServerState::Stopping(stop) = self.nodes[i].server else { return };
+        let reason = StopReason::FenceOwnerRequest(String::new());
+        self.on_clean_exit(i, stop, Some(&reason).filter(|_| stop != SimStop::External));
+    }
+
+    fn on_clean_exit(&mut self, i: usize, stop: SimStop, reason: Option<&StopReason>) {
+        let node = &mut self.nodes[i];
+        (node.server, node.start_position) = (SimServerState::Down, None);
+        if let SimStop::Requested { preserve_gvwstate: true, .. } = stop {
+            node.saved_view = node.member_state.last_view.view.clone();
+        }
+        let was_last_member = matches!(stop, SimStop::Requested { was_last_member: true, .. });
+        let clean_shutdown = node.data_position().map(|position| CleanShutdown { position, was_last_member });
+        self.on_server_exit(i, reason, StartMode::Join, clean_shutdown);
+    }
+
+    fn on_server_exit(
+        &mut self,
+        i: usize,
+        stop_reason: Option<&StopReason>,
+        start_mode: StartMode,
+        clean_shutdown: Option<CleanShutdown>,
+    ) {
         let node = &self.nodes[i];
         let exit = ServerExit {
-            stop_reason: Some(reason),
+            stop_reason,
             start_mode,
             sst: None,
             rejected_as_ahead: false,
@@ -309,7 +350,7 @@ impl SimWorld {
         };
         let effects = self.transitions(i).on_exit(&exit);
         // A supervisor that is shutting down does not run position recovery.
-        if self.execute_effects(i, effects) && !matches!(reason, StopReason::Leave(_)) {
+        if self.execute_effects(i, effects) && !matches!(stop_reason, Some(StopReason::Leave(_))) {
             self.recover_position(i);
         }
     }
@@ -317,7 +358,8 @@ impl SimWorld {
     /// Isolates member `i` before it stops, if all other members of its primary component are joiners.
     fn isolate_from_joiners(&mut self, i: usize) {
         let SimServerState::Live { component, primary: true, .. } = self.nodes[i].server else { return };
-        let only_complete_state = member_indices(component & !(1 << i)).all(|j| !self.nodes[j].accepts_sql());
+        let has_data = |j: usize| self.nodes[j].is_primary() && !self.is_arbitrator(j);
+        let only_complete_state = !member_indices(component & !(1 << i)).any(has_data);
         if self.mutation == Some(SupervisorMutation::SkipIsolateBeforeStop) {
             return;
         }
@@ -336,7 +378,7 @@ impl SimWorld {
             return;
         }
         let SimServerState::Live { component, primary: true, .. } = self.nodes[i].server else { return };
-        let reachable = member_indices(component).filter(|j| self.is_agent_reachable(i, *j));
+        let reachable = member_indices(component).filter(|j| !self.is_arbitrator(*j) && self.is_agent_reachable(i, *j));
         let inside: Vec<Arc<Observation>> = reachable.map(|j| cached_observation(self, j)).collect();
         let observations: Vec<&Observation> = inside.iter().map(|observations| &**observations).collect();
         if !self.execute_effects(i, self.transitions(i).rebuild_state_if_unreadable()) {

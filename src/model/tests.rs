@@ -91,7 +91,7 @@ pub fn world_after(mut world: SimWorld, actions: &[ModelAction]) -> SimWorld {
     world
 }
 
-fn power_off(member: usize) -> ModelAction {
+pub fn power_off(member: usize) -> ModelAction {
     ModelAction::PowerOff { member, loses_unflushed: false }
 }
 
@@ -864,7 +864,7 @@ fn removing_any_effect_violates_a_property() {
     }
 }
 
-fn map_observation(status: PeerStatus, change: impl FnOnce(&mut Observation)) -> PeerStatus {
+pub fn map_observation(status: PeerStatus, change: impl FnOnce(&mut Observation)) -> PeerStatus {
     let poll_result = match status.poll_result {
         PollResult::Ok(mut observation) => {
             change(Arc::make_mut(&mut observation));

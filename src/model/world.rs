@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
-use galera::gvwstate::SavedView;
+use galera::gvwstate::{SavedView, ViewId};
 use galera::position::Position;
 use galera::uuid::Uuid;
 use protocol::coordinator::Coordinator;
@@ -29,6 +29,10 @@ pub fn member_indices(members: MemberBitset) -> impl Iterator<Item = usize> {
     (0..8).filter(move |i| members & (1 << i) != 0)
 }
 
+pub fn to_bitset(indices: impl Iterator<Item = usize>) -> MemberBitset {
+    indices.fold(0, |set, i| set | 1 << i)
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SimVmState {
     /// Powered off: connections time out.
@@ -45,9 +49,11 @@ pub enum SimServerState {
     Down,
     /// Started with a saved view and waiting for its members. SQL is not available.
     PcRecovering,
-    /// Waiting for a state transfer as a member of `component`. SQL is not available.
+    /// Waiting for a state transfer as a member of `component`. SQL is available only if the server `has_served`
+    /// before, and Galera has merged it into the component.
     Joining {
         component: MemberBitset,
+        has_served: bool,
     },
     /// Accepting SQL connections as a member of `component`.
     Live {
@@ -55,6 +61,37 @@ pub enum SimServerState {
         primary: bool,
         origin_recorded: bool,
     },
+    /// Shutting down: the server has left its group and reports no status, but its process still exists.
+    Stopping(SimStop),
+}
+
+/// The cause of a shutdown that is in progress.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum SimStop {
+    /// A coordinator asked for it. The fields are those of the supervisor's `ShutdownPlan`.
+    Requested { was_last_member: bool, preserve_gvwstate: bool },
+    /// A signal bypassed the supervisor.
+    External,
+}
+
+/// What a running node knows about its group. Galera keeps this in memory, so a restart resets it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct SimGroupMemory {
+    /// The highest view number that the node has seen.
+    pub view_seq: u32,
+    /// Whether the current view is primary. The state exchange can still have failed.
+    pub has_quorum: bool,
+    /// The highest-numbered primary view that this node was in, or has heard of since.
+    pub greatest_view: Option<SavedView>,
+    pub last_primary: Option<LastPrimaryComponent>,
+}
+
+/// A node's last successful state exchange.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct LastPrimaryComponent {
+    pub conf_id: u32,
+    /// False while the node's state transfer is incomplete.
+    pub was_joined: bool,
 }
 
 /// Contents of a simulated `grastate.dat`.
@@ -77,7 +114,7 @@ pub struct SimLastRunLogFacts {
     pub clean_shutdown: bool,
 }
 
-/// A simulated member: its VM, disk, supervisor and `mariadbd`.
+/// A simulated member: its VM, disk, supervisor and `mariadbd`. An arbitrator uses only the VM and Galera's fields.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SimNode {
     pub vm: SimVmState,
@@ -92,8 +129,13 @@ pub struct SimNode {
     pub gvwstate_corrupt: bool,
     /// A view that the supervisor wrote to `gvwstate.dat` for PC recovery, and that has not formed yet.
     pub synthetic_view: Option<SavedView>,
-    /// The server's UUID in the Galera group. Changes only if the server starts with a synthetic view.
+    /// The server's UUID in the Galera group. Changes whenever the server starts without `gvwstate.dat`.
     pub gcomm_uuid: Uuid,
+    /// The number of those changes so far.
+    pub generated_uuids: u8,
+    pub group: SimGroupMemory,
+    /// The server's `--wsrep_start_position`.
+    pub start_position: Option<Position>,
     pub last_run: SimLastRunLogFacts,
     pub member_state: MemberState,
     /// The previous copy of the state file. Set only while the current copy is unreadable.
@@ -167,6 +209,8 @@ pub enum SupervisorMutation {
     SkipIsolateBeforeStop,
     /// `pc.bootstrap` is issued only once, even if Galera drops it.
     SkipPromotionRetry,
+    /// A server that reports no status counts as being at its start position, even if it has served since.
+    TrustStartPosition,
     /// A corrupt `gvwstate.dat` is left in the data directory.
     KeepCorruptGvwstate,
     /// A backup restore proceeds even if members become unreachable while it runs.
@@ -199,16 +243,20 @@ impl<T: Clone> DerefMut for CopyOnWrite<T> {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SimWorld {
     pub mutation: Option<SupervisorMutation>,
+    /// The members, followed by the arbitrator if there is one.
     pub nodes: Vec<CopyOnWrite<SimNode>>,
-    /// The member that a network partition separates from all others.
-    pub isolated_member: Option<usize>,
-    /// Whether Galera can reach the isolated member again while the agents still cannot.
+    pub has_arbitrator: bool,
+    /// The sets of nodes that can reach each other, in ascending order. There is only one unless the network is
+    /// partitioned.
+    pub network_sides: Vec<MemberBitset>,
+    /// Whether Galera can cross the partition again while the agents still cannot.
     pub galera_link_healed: bool,
     /// The member whose agent is unresponsive while its other processes keep running.
     pub failed_agent: Option<usize>,
     pub acknowledged_commits: Vec<u8>,
     pub next_commit_id: u8,
-    pub last_view_seq: u32,
+    /// The primary view that formed last, in any component.
+    pub newest_view: Option<ViewId>,
     pub coordinators: Vec<SimCoordinator>,
     /// Number of faults that can still be injected.
     pub fault_budget: u8,
@@ -243,6 +291,10 @@ pub struct SimWorld {
     pub only_interruption_faults: bool,
     /// Whether a state transfer completes in a separate step, so that other actions can interleave with it.
     pub slow_transfers: bool,
+    /// Whether a shutdown completes in a separate step, and a server can get SIGTERM without its supervisor.
+    pub slow_stops: bool,
+    /// Whether partitions are the only kind of fault. Several can then exist at once, and heal one at a time.
+    pub only_partition_faults: bool,
     /// Whether a partition can heal for Galera before it heals for the agents.
     pub galera_may_heal_first: bool,
     /// Whether a partition spares the agents, and costs every member its quorum, as a link that drops large packets does.
@@ -317,7 +369,12 @@ impl SimNode {
 
     /// Returns whether the server accepts SQL connections.
     pub fn accepts_sql(&self) -> bool {
-        matches!(self.server, SimServerState::Live { .. })
+        matches!(self.server, SimServerState::Live { .. } | SimServerState::Joining { has_served: true, .. })
+    }
+
+    /// Returns whether the server is in a primary component and has that component's data.
+    pub fn is_primary(&self) -> bool {
+        matches!(self.server, SimServerState::Live { primary: true, .. })
     }
 
     /// Returns the PIDs of the last run, the last started process and the last recorded process, renumbered from 1.
@@ -350,10 +407,21 @@ impl CopyOnWrite<SimNode> {
 impl SimWorld {
     /// Creates a cluster whose members form one primary component and have one commit.
     pub fn healthy(members: usize, faults: u8, writes: u8) -> SimWorld {
-        let epoch_history = epoch_history(&[(1, 0)]);
-        let all: MemberBitset = (1 << members) - 1;
-        let mut world = SimWorld::empty(members, faults, writes);
+        SimWorld::empty(members, faults, writes).with_running_cluster()
+    }
+
+    /// Like [`Self::healthy`], with two members and an arbitrator, which is node 2.
+    pub fn healthy_with_arbitrator(faults: u8, writes: u8) -> SimWorld {
+        SimWorld { has_arbitrator: true, ..SimWorld::empty(3, faults, writes) }.with_running_cluster()
+    }
+
+    fn with_running_cluster(self) -> SimWorld {
+        let (mut world, epoch_history) = (self, epoch_history(&[(1, 0)]));
+        let all = to_bitset(world.node_range());
         for (i, node) in world.nodes.iter_mut().enumerate() {
+            node.server = SimServerState::Live { component: all, primary: true, origin_recorded: false };
+            // A single-member view with the number 1 would look like a bootstrap.
+            node.group.view_seq = 1;
             node.commits = Some(vec![1]);
             (node.grastate.has_state_uuid, node.last_run.pid) = (true, 1);
             node.member_state = MemberStateFields::default()
@@ -366,7 +434,7 @@ impl SimWorld {
                 .into();
         }
         (world.acknowledged_commits, world.next_commit_id) = (vec![1], 2);
-        world.form_primary_component(all);
+        world.install_primary_view(all, false);
         for i in world.member_range() {
             world.nodes[i].last_commit_flushed = true;
             world.probe_server(i);
@@ -387,6 +455,9 @@ impl SimWorld {
             gvwstate_corrupt: false,
             synthetic_view: None,
             gcomm_uuid: Uuid::NIL,
+            generated_uuids: 0,
+            group: SimGroupMemory::default(),
+            start_position: None,
             last_run: SimLastRunLogFacts::default(),
             member_state: MemberState::default(),
             previous_member_state: None,
@@ -403,12 +474,13 @@ impl SimWorld {
             nodes: (0..members)
                 .map(|i| CopyOnWrite(Arc::new(SimNode { gcomm_uuid: node_gcomm_uuid(i), ..node.clone() })))
                 .collect(),
-            isolated_member: None,
+            has_arbitrator: false,
+            network_sides: vec![to_bitset(0..members)],
             galera_link_healed: false,
             failed_agent: None,
             acknowledged_commits: Vec::new(),
             next_commit_id: 1,
-            last_view_seq: 0,
+            newest_view: None,
             coordinators: Vec::new(),
             fault_budget,
             write_budget,
@@ -428,6 +500,8 @@ impl SimWorld {
             effects_may_be_interrupted: false,
             only_interruption_faults: false,
             slow_transfers: false,
+            slow_stops: false,
+            only_partition_faults: false,
             galera_may_heal_first: false,
             partitions_are_partial: false,
             back_to_back_faults: false,
@@ -453,7 +527,23 @@ impl SimWorld {
     }
 
     pub fn member_range(&self) -> Range<usize> {
+        0..self.nodes.len() - usize::from(self.has_arbitrator)
+    }
+
+    pub fn node_range(&self) -> Range<usize> {
         0..self.nodes.len()
+    }
+
+    pub fn members(&self) -> impl Iterator<Item = &SimNode> {
+        self.nodes[self.member_range()].iter().map(|node| &**node)
+    }
+
+    pub fn arbitrator(&self) -> Option<usize> {
+        self.has_arbitrator.then(|| self.nodes.len() - 1)
+    }
+
+    pub fn is_arbitrator(&self, i: usize) -> bool {
+        self.arbitrator() == Some(i)
     }
 
     pub fn with_forced_bootstrap(self) -> SimWorld {
@@ -492,6 +582,14 @@ impl SimWorld {
 
     pub fn with_slow_transfers(self) -> SimWorld {
         SimWorld { slow_transfers: true, ..self }
+    }
+
+    pub fn with_slow_stops(self) -> SimWorld {
+        SimWorld { slow_stops: true, ..self }
+    }
+
+    pub fn with_only_partition_faults(self) -> SimWorld {
+        SimWorld { only_partition_faults: true, ..self }
     }
 
     pub fn with_galera_link_healing_before_agents(self) -> SimWorld {
@@ -538,8 +636,24 @@ impl SimWorld {
         self.are_on_same_side(a, b) || self.partitions_are_partial
     }
 
+    pub fn is_partitioned(&self) -> bool {
+        self.network_sides.len() > 1
+    }
+
+    /// Cuts the nodes in `side` off from all others, and connects them with each other.
+    pub fn set_network_side(&mut self, side: MemberBitset) {
+        let others = self.network_sides.iter().map(|other| other & !side).filter(|other| *other != 0);
+        self.network_sides = others.chain([side]).collect();
+        self.network_sides.sort_unstable();
+        self.galera_link_healed &= self.is_partitioned();
+    }
+
+    pub fn network_side_of(&self, i: usize) -> MemberBitset {
+        *self.network_sides.iter().find(|side| *side & 1 << i != 0).unwrap()
+    }
+
     fn are_on_same_side(&self, a: usize, b: usize) -> bool {
-        a == b || (self.isolated_member != Some(a) && self.isolated_member != Some(b))
+        self.network_side_of(a) & 1 << b != 0
     }
 
     pub fn has_galera_link(&self, a: usize, b: usize) -> bool {
@@ -553,8 +667,7 @@ impl SimWorld {
     /// Returns the member set of each primary component that serves clients.
     pub fn primary_components(&self) -> Vec<MemberBitset> {
         let mut components: Vec<MemberBitset> = self
-            .nodes
-            .iter()
+            .members()
             .filter_map(|n| match n.server {
                 SimServerState::Live { component, primary: true, .. } => Some(component),
                 _ => None,
@@ -565,9 +678,10 @@ impl SimWorld {
         components
     }
 
-    pub fn has_all_acknowledged_commits(&self, members: MemberBitset) -> bool {
-        member_indices(members).filter(|i| self.nodes[*i].accepts_sql()).all(|i| {
-            self.acknowledged_commits.iter().all(|c| self.nodes[i].commits.as_ref().is_some_and(|d| d.contains(c)))
-        })
+    /// Returns whether every node that continues as a primary node has all acknowledged commits. That includes an
+    /// arbitrator, whose position the members would have to follow.
+    pub fn primary_nodes_have_acknowledged_commits(&self) -> bool {
+        let has_all = |commits: &Vec<u8>| self.acknowledged_commits.iter().all(|commit| commits.contains(commit));
+        self.nodes.iter().filter(|node| node.is_primary()).all(|node| node.commits.as_ref().is_some_and(has_all))
     }
 }

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../ci/chaos.d/stale_node'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'two members and an arbitrator', type: :cluster do
@@ -144,9 +145,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect_nothing_lost(lab.members)
   end
 
-  it 'allows a joint bootstrap when garbd was already stopped after all members crashed' do
-    write(0, 'before the joint bootstrap')
-    crash_and_bootstrap_jointly { wait('garbd to be stopped') { garbd.nil? } }
+  it 'bootstraps when garbd was already stopped after all members crashed' do
+    write(0, 'before the bootstrap')
+    crash_and_bootstrap { wait('garbd to be stopped') { garbd.nil? } }
     wait_voting
   end
 
@@ -164,11 +165,24 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.isolate(arbitrator)
     wait('a primary component of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') && persisted_view_size(i) == 2 } }
     write(0, 'the arbitrator has not seen this')
-    power_cycle_with_stale_peer { rejected_by_first_member?(arbitrator) || garbd.nil? }
+    lab.power_off(0, 1)
+    lab.power_on(0, 1)
+    wait('mariadbd to start') { lab.members.any? { |i| lab.mariadbd(i) } }
+    lab.heal
     start_all_and_wait
     expect_nothing_lost(lab.members)
   ensure
     lab.heal
+  end
+
+  # Covers: T2
+  it 'does not continue from an arbitrator that missed a recovery and returns while the members have no quorum' do
+    scenario = Chaos::StaleNode.new(lab, 2, ->(_) {})
+    scenario.run(%w[restart restart crash split:outage]) { |member| write(member, "without garbd #{SecureRandom.hex(4)}") }
+    wait('a primary component, or a rollback') { reversed_history.any? || lab.members.all? { |i| synced?(i) } }
+    expect(reversed_history).to eq([])
+    start_all_and_wait
+    expect_nothing_lost
   end
 
   # RSU pauses Galera: transactions sent meanwhile are ordered and seen by garbd, but never acknowledged.

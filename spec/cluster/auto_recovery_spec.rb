@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../ci/chaos.d/stale_node'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'automatic recovery', type: :cluster do
@@ -32,8 +33,6 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.cut_link(0, 1)
       wait('all members to be non-Primary') { lab.members.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
       wait('the health checks to report non-primary') { lab.members.all? { |i| http(i, '/').last.start_with?('non-primary:') } }
-      quorum_failures = -> { log(0, 'mariadb/mariadb.err.log').scan('Failed to establish quorum').size }
-      failures_before = quorum_failures.call
       modes = start_modes_during([2]) do
         kill_all
         lab.members.each { |i| wait_phase(i, 'waiting') }
@@ -42,10 +41,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
         wait_healthy(limit: 180)
       end
       expect_nothing_lost
-      # mysql/2 joins, because its saved view is older. If the other two are slow to connect, Galera's PC recovery fails
-      # and all three fall back to a joint bootstrap.
-      allowed = quorum_failures.call > failures_before ? [['Join'], ['JointBootstrap']] : [['Join']]
-      expect(allowed).to include(modes.uniq)
+      # mysql/2 joins, because its saved view is older.
+      expect(modes.uniq).to eq(['Join'])
     ensure
       lab.heal
     end
@@ -70,76 +67,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect_nothing_lost
     end
 
-    # Covers: T2
-    it 'does not recover from a stale partitioned member after the other two lose power', :gate do
-      isolate_and_wait(2)
-      write(0, 'the partitioned member does not have this')
-      lab.power_off(0, 1)
-      lab.heal
-      lab.power_on(0, 1)
-      wait_healthy
-      expect_nothing_lost
-    ensure
-      lab.heal
-    end
-
-    # Covers: T2
-    it 'does not recover from a stale member that reconnects just as the other two start PC recovery' do
-      isolate_and_wait(2)
-      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
-      write(0, 'the late member does not have this')
-      # Its agent answers, so the two abort PC recovery. An earlier example may have logged the same reason.
-      logs = [0, 1].map { |i| Lab::LogTail.new(lab.vm(i), Lab::LogTail::SUPERVISOR) }
-      power_cycle_with_stale_peer { logs.any? { |it| it.read.include?('mysql/2 is running without quorum and is behind') } }
-      wait_healthy(limit: 200)
-      expect_nothing_lost
-    ensure
-      lab.heal
-    end
-
-    # A stale member that connects between the new view and its state exchange rolls the cluster back. That window is too short
-    # to hit reliably, so this checks that the member cannot connect at all.
-    # Covers: T2
-    it 'rejects a stale member until PC recovery is complete, and then lets it merge' do
-      before = epoch_history(0)
-      isolate_and_wait(2)
-      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
-      write(0, 'the rejected member does not have this')
-      # A running member can only receive an IST, and Galera does not sync the gcache that the donor needs for it.
-      expect_nothing_lost([0, 1])
-      [0, 1].each { |i| expect(lab.exec(i, 'sync', data_path(i, 'galera.cache'))).to be_ok }
-      # Block its agent, or the two would see that it is behind and abort PC recovery.
-      close_group_port(2, 9200)
-      stale_pid = lab.mariadbd(2)
-      power_cycle_with_stale_peer { rejected_by_first_member?(2) }
-      wait('PC recovery to complete') { [0, 1].all? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
-      open_group_port(2)
-      wait_healthy
-      expect_nothing_lost
-      expect([epoch_history(0), lab.mariadbd(2)]).to eq([before, stale_pid])
-      expect(rows(0, 'SELECT ip FROM mysql.wsrep_allowlist')).to be_empty
-    ensure
-      open_group_port(2)
-      lab.heal
-    end
-
     # Covers: S19
     it 'recovers from a power loss of all VMs under write load', :gate do
       before = epoch_history(0)
       written = under_load(1) { lab.power_off(0, 1, 2) }
-      lab.power_on(0, 1, 2)
-      wait_healthy
-      expect(written).to be > 20
-      expect_nothing_lost
-      expect(epoch_history(0)).to eq(before)
-    end
-
-    # Covers: K8, K17
-    it 'recovers from a staggered crash: one member first, the other two later, all restarted at once', :gate do
-      before = epoch_history(0)
-      lab.power_off(0)
-      wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
-      written = under_load(2) { lab.power_off(1, 2) }
       lab.power_on(0, 1, 2)
       wait_healthy
       expect(written).to be > 20
@@ -200,12 +131,24 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: G2, G9, G13, H12
-    it 'bootstraps jointly under one coordinator when all members crashed and lost their saved views', :gate do
+    it 'bootstraps under one coordinator when all members crashed and lost their saved views', :gate do
       before = member_state(0)['epoch_history'].size
-      crash_and_bootstrap_jointly
+      crash_and_bootstrap
       expect(lab.members.map { |i| member_state(i)['epoch_history'].size }).to eq([before + 1] * 3)
       wait('the coordinator to log completion') { lab.members.any? { |i| log(i).include?('auto_bootstrap.succeeded') } }
       wait('all fences to be released') { lab.members.all? { |i| supervisor(i)['fence'].nil? } }
+    end
+
+    # PC recovery takes over if mysql/0 is back before the other two have a proof.
+    # Covers: K8, K17
+    it 'recovers from a staggered crash: one member first, the other two later, all restarted at once', :gate do
+      lab.power_off(0)
+      wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
+      written = under_load(2) { lab.power_off(1, 2) }
+      lab.power_on(0, 1, 2)
+      wait_healthy
+      expect(written).to be > 20
+      expect_nothing_lost
     end
 
     it 'uses LastViewComplete when the missing member left before the others lost power', :gate do
@@ -225,7 +168,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect_nothing_lost
     end
 
-    it 'restarts a component without quorum instead of promoting it if one of its members is behind' do
+    it 'restarts a component without quorum if one of its members is behind' do
       lagging_server = lab.mariadbd(1)
       lab.isolate(1)
       wait('mysql/1 to lose quorum') { wsrep(1, 'cluster_status') == 'non-Primary' && synced?(2, cluster_size: '2') }
@@ -241,18 +184,21 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: H7, S4
-    it 'promotes the survivor in place when the other two crash and lose their saved views', :gate do
-      survivor = lab.mariadbd(2)
+    it 'restarts the survivor of two crashes first, and lets the other two join by IST', :gate do
       write(2, 'before two were killed')
-      crash_and_restart_two
-      wait_healthy
-      expect(lab.mariadbd(2)).to eq(survivor)
-      wait('the supervisor to log the promotion') { log(2).include?('promoted') }
+      expect_nothing_lost
+      logs = [0, 1].map { |i| Lab::LogTail.new(lab.vm(i), Lab::LogTail::SERVER) }
+      modes = start_modes_during do
+        crash_and_restart_two
+        wait_healthy
+      end
+      expect(modes).to eq(%w[Join Join Bootstrap])
+      expect(logs.map(&:read)).to all(include('IST received'))
       expect_nothing_lost
     end
 
-    # Covers: R1, R3
-    it 'promotes the survivor although its view changes at the same time' do
+    # Covers: R3
+    it 'recovers although the view of the survivor changes at the same time' do
       lab.monit(1, 'unmonitor', 'mariadb')
       # The supervisor dies first, so that the server is not evicted.
       %w[galera-start mariadbd].each { |program| lab.exec(2, 'pkill', '-KILL', '-x', program) }
@@ -261,41 +207,6 @@ RSpec.describe 'automatic recovery', type: :cluster do
       remove_saved_views([1])
       wait('the supervisor of mysql/1 to exit') { supervisor(1).nil? }
       lab.monit(1, 'start', 'mariadb')
-      wait_healthy
-      expect(lab.members.map { |i| log(i) }.join).not_to match(/was not primary \d+ s after it was promoted/)
-      expect_nothing_lost
-    end
-
-    # Covers: R3
-    it 'repeats a pc.bootstrap that Galera drops because a member of the view has just gone silent' do
-      write(2, 'before a promotion is dropped')
-      expect_nothing_lost
-      # mariadb-upgrade changes the general log's settings.
-      wait_post_sync_done
-      lab.members.each { |i| close_group_port(i) }
-      wait('all members to be non-Primary') { lab.members.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
-      lab.monit(0, 'unmonitor', 'mariadb')
-      lab.kill(0)
-      wait('the supervisor to exit') { supervisor(0).nil? }
-      remove_saved_views([0])
-      lab.members.each { |i| open_group_port(i) }
-      wait('a non-primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' } }
-      set_options = ->(options) { [1, 2].product(options).each { |i, option| rows(i, "SET GLOBAL wsrep_provider_options = '#{option}'") } }
-      configured = %w[suspect inactive].map { |name| value(1, 'SELECT @@wsrep_provider_options')[/evs\.#{name}_timeout = [^;]+/] }
-      # With these timeouts the silent member stays in the view, and a pc.bootstrap stays undelivered.
-      set_options.call(%w[evs.inactive_timeout=PT20M evs.suspect_timeout=PT10M])
-      close_group_port(1)
-      [1, 2].each { |i| rows(i, "SET GLOBAL general_log_file = '/tmp/queries.log', GLOBAL general_log = ON") }
-      # The coordinator promotes a member without mysql/0 once it has waited in vain for that server.
-      with_program_held([0], 'mariadbd', only: Failpoints::SERVER_START) do
-        start_all([0])
-        promoted = wait('a second pc.bootstrap') { [1, 2].find { |i| File.binread(lab.vm(i).path('/tmp/queries.log')).scan('pc.bootstrap=YES').size >= 2 } }
-        [1, 2].each { |i| rows(i, 'SET GLOBAL general_log = OFF') }
-        set_options.call(configured)
-        wait('Galera to drop the requests') { log(promoted, 'mariadb/mariadb.err.log').include?('Dropping bootstrap install in TRANS state') }
-        wait('the promotion') { wsrep(promoted, 'cluster_status') == 'Primary' }
-      end
-      open_group_port(1)
       wait_healthy
       expect_nothing_lost
     end
@@ -326,6 +237,32 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect_nothing_lost
     ensure
       lab.heal
+    end
+  end
+
+  describe 'while a stale member keeps running' do
+    # Covers: T2
+    it 'does not recover from that member after the other two lose power', :gate do
+      isolate_and_wait(2)
+      write(0, 'the partitioned member does not have this')
+      lab.power_off(0, 1)
+      lab.heal
+      lab.power_on(0, 1)
+      wait_healthy
+      expect_nothing_lost
+    ensure
+      lab.heal
+    end
+
+    # When nodes without quorum merge, Galera prefers the highest configuration number, and a recovery resets it.
+    # Covers: H13, T2
+    it 'does not continue from that member, however often the others lose quorum', :gate do
+      scenario = Chaos::StaleNode.new(lab, 2, ->(_) {})
+      scenario.run(%w[restart restart crash touch split:outage]) { |member| write(member, "without mysql/2 #{SecureRandom.hex(4)}") }
+      wait('a primary component of three, or a rollback') { reversed_history.any? || lab.members.all? { |i| synced?(i) } }
+      expect(reversed_history).to eq([])
+      wait_healthy
+      expect_nothing_lost
     end
   end
 

@@ -10,7 +10,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     lab.members.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['epoch_history']]] }
   end
 
-  # In a joint bootstrap, members persist their epoch history only after they have started.
+  # A joiner persists the epoch history only after it is Synced.
   def wait_settled = wait('all supervisors to finish their startup tasks') { lab.members.all? { |i| supervisor(i)&.values_at('phase', 'pending_post_sync') == ['serving', nil] } }
 
   # Takes the members down one by one. `order` lists them from least to most advanced.
@@ -29,6 +29,27 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     remove_saved_views
     start_all
     lab.members.each { |i| wait_phase(i, 'waiting') }
+  end
+
+  it 'needs no errand after a power failure of all members' do
+    write(0, 'before the power failure')
+    expect_nothing_lost
+    wait_sst_flushed
+    lab.power_off(*lab.members)
+    lab.power_on(*lab.members)
+    wait_healthy
+    expect_nothing_lost
+  end
+
+  # Covers: K12
+  it 'prints the errand for the survivor of two crashes, and leaves that server running until then' do
+    survivor = lab.mariadbd(2)
+    lab.kill_together(0, 1)
+    wait('status to print the errand') { ctl(0, 'status').text.match?(%r{bosh.* run-errand bootstrap --instance mysql/\d}) }
+    expect([lab.mariadbd(0), lab.mariadbd(1), lab.mariadbd(2)]).to eq([nil, nil, survivor])
+    expect(errand('mysql/0').values.map(&:status)).to eq([0])
+    wait_healthy
+    expect_nothing_lost
   end
 
   describe 'the bootstrap errand' do
@@ -78,8 +99,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
 
     [%w[mysql/0 mysql/1 mysql/2], %w[mysql/0 mysql/2 mysql/1], %w[mysql/2 mysql/1 mysql/0]].each do |order|
       # Covers: K7, G2, G12
-      it "bootstraps jointly from the most advanced member, #{order.last}, when run on all instances at once", gate: order.last == 'mysql/2' do
-        expect_joint_bootstrap { recover_from_most_advanced(order) }
+      it "bootstraps from the most advanced member, #{order.last}, when run on all instances at once", gate: order.last == 'mysql/2' do
+        expect_one_bootstrap { recover_from_most_advanced(order) }
       end
     end
 
@@ -148,10 +169,10 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     # Keeps a bootstrap from getting beyond step 4 while the block runs.
     def with_servers_held(&) = with_program_held(lab.members, 'mariadbd', only: Failpoints::SERVER_START, &)
 
-    def kill_errand_while_servers_start
+    def kill_errand_while_server_starts
       with_servers_held do |held|
         run = Thread.new { errand('mysql/0') }
-        wait('all servers to be started') { held.call == lab.members }
+        wait('a server to be started') { held.call.any? }
         expect(lab.exec(0, 'pkill', '-KILL', '-x', 'galera-bootstra')).to be_ok
         run.join
       end
@@ -166,13 +187,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     end
 
     { 'has fenced the members' => -> { kill_errand_before(3) },
-      'has started the servers' => -> { kill_errand_while_servers_start },
-      # Step 5 has work only if the joint bootstrap fails: then one member bootstraps alone and the others join it.
-      'has bootstrapped one member alone' => lambda {
-        close_group_port(2)
-        kill_errand_before(5)
-        open_group_port(2)
-      },
+      'has started a server' => -> { kill_errand_while_server_starts },
+      'has bootstrapped one member' => -> { kill_errand_before(5) },
       'is about to verify the cluster' => -> { kill_errand_before(6) } }.each do |stage, kill_errand|
       # Covers: G9, H12
       it "can be rerun after a kill when it #{stage}, and does not bootstrap twice" do
@@ -187,31 +203,16 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       end
     end
 
-    # The crash comes while the members wait for each other, or just after they have connected.
-    { 0 => 'its mariadbd runs', 1 => 'it has connected to the others' }.each do |lost, stage|
-      it "completes when mysql/#{lost} crashes in a joint bootstrap once #{stage}" do
+    %w[bootstrap join].each do |mode|
+      it "completes when a member crashes after its start in mode #{mode}" do
         recover_cluster
         total_outage
-        lines_before = lab.exec(lost, 'sh', '-c', 'wc -l < /var/vcap/sys/log/mariadb/mariadb.err.log').out.to_i
         run = Thread.new { errand('mysql/2').values.first }
-        wait(stage) { lab.mariadbd(lost) }
-        wait(stage) { log(lost, 'mariadb/mariadb.err.log').lines.drop(lines_before).grep(/New COMPONENT: primary = yes/).any? } if lost == 1
+        lost = wait("a start in mode #{mode}") { lab.members.find { |i| supervisor(i)&.dig('child', 'start_mode') == mode && lab.mariadbd(i) } }
         lab.kill(lost)
         expect(run.value.status).to eq(0), run.value.to_s
         wait_healthy
         expect_nothing_lost
-      end
-    end
-
-    # Each fault comes after the supervisor writes the synthetic gvwstate.dat and before Galera reads it.
-    { 'finds its gvwstate.dat truncated' => 'truncate -s $(($(stat -c %s gvwstate.dat) / 2)) gvwstate.dat',
-      'dies with its supervisor before reading gvwstate.dat' => 'kill -9 $PPID $$' }.to_a.product([0, 1]).each do |(what, command), member|
-      it "completes a joint bootstrap in which mysql/#{member} #{what}" do
-        recover_cluster
-        write(0, "before #{member} #{what}")
-        total_outage
-        with_program_wrapper(member, 'mariadbd', "[[ $* != *recover* && -e gvwstate.dat ]] && mkdir /tmp/once 2>/dev/null && #{command}") { rerun_errand }
-        expect(lab.exec(member, 'rmdir', '/tmp/once')).to be_ok
       end
     end
 

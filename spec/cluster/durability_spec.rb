@@ -177,13 +177,14 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   # Covers: A3
   it 'stops members that are about to do PC recovery when the operator forces a bootstrap from another' do
     lab.stop(2)
-    # Without a persisted view they would not attempt PC recovery while mysql/2 is unreachable.
     wait('the other members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     lab.sql(0, "INSERT INTO ledger.entries VALUES ('abandoned #{SecureRandom.hex(4)}')")
     wait('mysql/1 to apply the row') { entries(1).any?(/\Aabandoned/) }
     [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     lab.kill_together(0, 1)
     wait('the supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
+    lab.start(2, await: false)
+    wait_phase(2, 'waiting')
     # Each server blocks when it opens its error log, which simulates a long InnoDB recovery. `with_program_held` would not do: each
     # member reads the other's position from the command line of a real mariadbd.
     block = "[[ #{Failpoints::SERVER_START} ]] && mkfifo /tmp/unread-$$.err && set -- \"$@\" --log-error=/tmp/unread-$$.err"
@@ -191,8 +192,6 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
       start_all([0, 1])
       wait('both servers to start PC recovery') { [0, 1].all? { |i| supervisor(i)&.dig('child', 'start_mode') == 'pc_recovery' } }
       [0, 1].each { |i| wait_phase(i, 'starting') }
-      lab.start(2, await: false)
-      wait_phase(2, 'waiting')
       forced = force_bootstrap(2, 'mysql/2', 'mysql/0', 'mysql/1')
       expect(forced.text).to include('Recovered: mysql/2 was bootstrapped', 'Not joined'), forced.to_s
     end
@@ -283,10 +282,9 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     # Follow the errand's steps up to the point where the others would join. The coordinator is then lost with mysql/1.
     operation_id = SecureRandom.uuid
     fence = { operation_id: operation_id, owner: 'bootstrap errand on mysql/1', reason: 'a bootstrap intent is being recorded' }
-    intent = { epoch_id: SecureRandom.uuid, bootstrap_member: { name: 'mysql/1', instance_id: lab.vm(1).instance['id'] },
-               promoted_gcomm_uuid: nil, epoch_history: [], participation: 'none' }
+    intent = { epoch_id: SecureRandom.uuid, bootstrap_member: { name: 'mysql/1', instance_id: lab.vm(1).instance['id'] } }
     bootstrap = { epoch_id: intent[:epoch_id], expected_position: supervisor(1)['offline_position']['position'], proof: 'Forced', forced: true,
-                  excluded: ['mysql/0'], epochs: member_state(1)['epoch_history'], joint_bootstrap: nil }
+                  excluded: ['mysql/0'], epochs: member_state(1)['epoch_history'] }
     fence_for = ->(seconds) { [1, 2].each { |i| expect(http(i, '/v1/fence', method: 'POST', body: fence.merge(lease_secs: seconds)).first).to eq(200) } }
     fence_for.call(300)
     expect(http(2, '/v1/bootstrap-intent', method: 'POST', body: { operation_id: operation_id, intent: intent })).to match([200, a_string_including('recorded')])

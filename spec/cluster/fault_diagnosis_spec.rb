@@ -255,7 +255,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     expect_diagnosis('Degraded', 10, { 'mysql/2' => 'NetworkFault' }, warnings: %w[NetworkFault],
                      messages: [/partitioned from the primary component; it rejoins once the network is back/])
     cut_group(1, 0)
-    expect_diagnosis('MembersUnreachable', 12, lab.instances.to_h { |i| [i, 'NonPrimary'] },
+    expect_diagnosis('MembersUnreachable', 11, lab.instances.to_h { |i| [i, 'NonPrimary'] },
                      messages: [/split into several components without quorum; links between them are down/, /Caution Bootstrap only with the errand or galera-ctl/])
     heal_group
     wait_healthy
@@ -340,16 +340,16 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   end
 
   # Covers: Q3
-  it 'does not promote a survivor without quorum automatically, and recovers when the other two return with saved views', restarts: true do
+  it 'reports a survivor without quorum, and recovers with the errand once the other two return', restarts: true, bootstraps: true do
     write(0, 'before two die')
     [1, 2].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     lab.kill_together(1, 2)
-    survivor = lab.mariadbd(0)
     expect_diagnosis('NoQuorum', 12, { 'mysql/0' => 'NonPrimary' },
                      messages: [%r{mysql/0 is running, but lost quorum when mysql/1, mysql/2 went down}])
     start_all([1, 2])
+    expect_diagnosis('NoQuorum', 11, screen: [%r{run-errand bootstrap --instance mysql/0}])
+    expect(errand('mysql/0').values.map(&:status)).to eq([0])
     wait_healthy
-    expect(lab.mariadbd(0)).to eq(survivor)
     expect_nothing_lost
   end
 end

@@ -93,14 +93,14 @@ RSpec.describe 'scaling under load', :aggregate_failures, type: :cluster do
   ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   # Covers: Q5, Q6, S6
-  it 'scales from 1 to 3 to 5 members, updates and jointly bootstraps the 5, and scales in to 3' do
+  it 'scales from 1 to 3 to 5 members, updates and bootstraps the 5, and scales in to 3' do
     with_client_load('1 to 3') { lab.deploy(nodes: 3) }
     # mysql/0 was the whole cluster, so it does not wait for the members that are deployed after it.
     expect(log(0)).to include('LastToLeave')
     without_outage('3 to 5') { lab.deploy(nodes: 5) }
     expect(lab.members.map { |i| wsrep(i, 'cluster_size') }).to eq(%w[5 5 5 5 5])
     without_outage('a rolling update of 5') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 55)) }
-    with_client_load('all 5 are killed') { crash_and_bootstrap_jointly }
+    with_client_load('all 5 are killed') { crash_and_bootstrap }
     without_outage('5 to 3') { lab.deploy(nodes: 3) }
   end
 

@@ -281,29 +281,6 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(decided).to match(/SST was interrupted and will be retried|an SST follows/)
   end
 
-  # The SST script passes the server's arguments, including its allowlist, on to mariadb-backup.
-  it 'completes an SST to a participant of a joint bootstrap' do
-    lab.stop(2)
-    write(0, "mysql/2 does not have this #{SecureRandom.hex(4)}")
-    [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
-    lab.kill_together(0, 1)
-    wait('their supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
-    remove_saved_views([0, 1])
-    [0, 1].each { |i| remove_data_files(i, 'galera.cache') }
-    lab.start(2, await: false)
-    wait_phase(2, 'waiting')
-    joiner_log = Lab::LogTail.new(lab.vm(2), Lab::LogTail::SERVER)
-    modes = start_modes_during([2]) do
-      start_all([0, 1])
-      wait_healthy(limit: 240)
-    end
-    # On a busy host the joint view may not form in time, and mysql/2 then joins normally.
-    expect([%w[JointBootstrap], %w[JointBootstrap Join]]).to include(modes)
-    text = joiner_log.read
-    expect(text).to include('Moving the backup to')
-    expect(text).not_to include('WSREP_SST: [ERROR]')
-  end
-
   it 'restarts after a power loss of all members, once the two with data have recovered', :gate do
     during_sst_to_mysql2 { lab.power_off(0, 1, 2) }
     lab.power_on(0, 1, 2)

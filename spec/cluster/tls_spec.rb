@@ -155,7 +155,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     modes = start_modes_during { results = errand }
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     expect(results.values.map(&:text)).to all(include('Note: mysql/2 has no data'))
-    expect(modes).to eq(%w[JointBootstrap JointBootstrap Join])
+    expect(modes.sort).to eq(%w[Bootstrap Join Join])
     wait_healthy
     expect_nothing_lost
   end

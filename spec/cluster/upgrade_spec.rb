@@ -60,8 +60,8 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
     expect(series).to eq(%w[11.8] * 3)
     expect(lab.members.map { |i| lab.exec(i, 'cat', upgrade_info_file).out }).to all(start_with('11.8.'))
     expect(lab.members.map { |i| value(i, 'SELECT id FROM ledger.prices') }).to all(eq('7'))
-    # A promotion runs this statement. Galera ignores it on a primary member.
-    expect(lab.sql(0, "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'")).to be_ok
+    # Eviction and the removal of a stalled member set provider options at runtime.
+    expect(lab.sql(0, "SET GLOBAL wsrep_provider_options = 'gmcast.isolate=0'")).to be_ok
     expect(check(2)).to eq([0, 'All members run MariaDB 11.8.'])
   end
 

@@ -119,7 +119,7 @@ fn startup_operation(
     match child.map(|c| c.start_mode) {
         _ if transfer => OperationInProgress::ReceivingSst,
         Some(StartMode::Bootstrap) => OperationInProgress::Bootstrapping,
-        Some(StartMode::PcRecovery | StartMode::JointBootstrap) => OperationInProgress::PcRecovery,
+        Some(StartMode::PcRecovery) => OperationInProgress::PcRecovery,
         Some(StartMode::Join) => OperationInProgress::JoinStarted,
         Some(StartMode::Adopted) | None => OperationInProgress::Starting,
     }

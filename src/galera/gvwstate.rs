@@ -1,4 +1,4 @@
-//! Reads and writes `gvwstate.dat`, in which Galera saves the member's last primary view.
+//! Reads `gvwstate.dat`, in which Galera saves the member's last primary view.
 //!
 //! Galera writes the file for each primary view and removes it on every graceful shutdown. A server that starts with
 //! the file waits, without a timeout, for *exactly* the members of that view (`gcomm/src/pc.cpp`), which can keep the
@@ -10,10 +10,6 @@ use crate::StateFileParseError;
 use crate::uuid::Uuid;
 
 pub const FILE_NAME: &str = "gvwstate.dat";
-
-/// Name of the copy of `gvwstate.dat` that is kept during PC recovery with new member UUIDs. The copy is needed because
-/// Galera rewrites `gvwstate.dat` at startup.
-pub const ORIGINAL_VIEW_FILE_NAME: &str = "gvwstate.dat.was";
 
 /// A primary view as saved in `gvwstate.dat`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -39,44 +35,6 @@ pub struct ViewId {
 }
 
 impl SavedView {
-    /// Creates a view that has never existed, for Galera to form through PC recovery. Its sequence number is 0, whereas
-    /// every real view, including the one that PC recovery forms, has at least 1.
-    pub fn new_synthetic(my_uuid: Uuid, mut members: Vec<Uuid>) -> SavedView {
-        members.sort();
-        let representative = members.first().copied().unwrap_or(my_uuid);
-        SavedView { my_uuid, seq: 0, representative, members, bootstrap: false }
-    }
-
-    /// Returns whether this view was written by the supervisor and never formed in Galera.
-    pub fn is_synthetic(&self) -> bool {
-        self.seq == 0
-    }
-
-    /// Returns a synthetic view of the same members with fresh UUIDs, for PC recovery.
-    ///
-    /// With the old UUIDs, a running member on the other side of a partition could "re-merge" with them, because its
-    /// own last primary view would be complete again. Galera would then continue from that member's data, and members
-    /// that are ahead would abort (`spec/cluster/auto_recovery_spec.rb`). Every member derives the same new UUIDs
-    /// independently.
-    pub fn with_new_member_uuids(&self) -> SavedView {
-        SavedView::new_synthetic(
-            self.my_uuid.derive_new_member_uuid(),
-            self.members.iter().map(|member| member.derive_new_member_uuid()).collect(),
-        )
-    }
-
-    /// Formats the view as the contents of `gvwstate.dat`.
-    pub fn render(&self) -> String {
-        let members: String = self.members.iter().map(|member| format!("member: {member} 0\n")).collect();
-        format!(
-            "my_uuid: {}\n#vwbeg\nview_id: 3 {} {}\nbootstrap: {}\n{members}#vwend\n",
-            self.my_uuid,
-            self.representative,
-            self.seq,
-            u8::from(self.bootstrap)
-        )
-    }
-
     /// Parses the contents of `gvwstate.dat`. Fails unless the file holds a complete primary view that includes
     /// `my_uuid`.
     pub fn parse(text: &str) -> Result<SavedView, StateFileParseError> {
@@ -158,7 +116,7 @@ mod tests {
     #[test]
     fn saved_view_is_parsed() {
         let view = SavedView::parse(VIEW).unwrap();
-        assert!(!view.is_synthetic() && !view.bootstrap);
+        assert!(!view.bootstrap);
         assert!(SavedView::parse(&VIEW.replace("bootstrap: 0", "bootstrap: 1")).unwrap().bootstrap, "promoted view");
         assert_eq!((view.seq, view.members.len()), (107, 2));
         assert!(
@@ -181,28 +139,6 @@ mod tests {
         for text in invalid {
             assert!(SavedView::parse(text).is_err(), "{text:?}");
         }
-    }
-
-    #[test]
-    fn saved_view_round_trips() {
-        let view = SavedView::parse(VIEW).unwrap();
-        assert_eq!(view.render(), VIEW);
-        let synthetic = SavedView::new_synthetic(view.my_uuid, view.members.iter().rev().copied().collect());
-        assert_eq!((synthetic.representative, synthetic.is_synthetic()), (view.representative, true));
-        assert_eq!(SavedView::parse(&synthetic.render()).unwrap(), synthetic);
-    }
-
-    // Covers: T2
-    #[test]
-    fn all_members_derive_the_same_new_uuids() {
-        let view = SavedView::parse(VIEW).unwrap();
-        let renamed = view.with_new_member_uuids();
-        assert!(renamed.is_synthetic() && view.members.iter().all(|member| !renamed.contains_member(*member)));
-        let other = SavedView { my_uuid: view.members[1], ..view };
-        assert!(
-            other.with_new_member_uuids().is_same_view(&renamed)
-                && other.with_new_member_uuids().my_uuid != renamed.my_uuid
-        );
     }
 
     #[test]

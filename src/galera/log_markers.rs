@@ -22,11 +22,6 @@ pub fn is_in_primary_component(log: &str) -> Option<bool> {
     Some(view.starts_with("yes") && find_quorum_failure(log).is_none())
 }
 
-/// Returns whether the log mentions any primary component.
-pub fn was_ever_primary(log: &str) -> bool {
-    log.split(COMPONENT_MARKER).skip(1).any(|view| view.starts_with("yes"))
-}
-
 /// Returns whether this member is the only one with complete data in a primary component that has other members.
 ///
 /// That is the case if the others were joiners when the view formed and none has finished joining since. Galera counts
@@ -837,11 +832,5 @@ mod tests {
         assert!(progressed("WSREP: GCache::RingBuffer initial scan... 25.0% (50/200 bytes) complete.\n".into()));
         assert!(progressed(line("9:00:10", 41)));
         assert!(!progressed(line("9:00:10", 40)), "a new timestamp is not progress");
-    }
-
-    #[test]
-    fn earlier_primary_component_is_detected_after_quorum_loss() {
-        let (yes, no) = ("New COMPONENT: primary = yes, memb_num = 3\n", "New COMPONENT: primary = no, memb_num = 1\n");
-        assert_eq!(["yes", no, &format!("{no}{yes}{no}")].map(was_ever_primary), [false, false, true]);
     }
 }

@@ -28,13 +28,8 @@ impl Uuid {
     }
 
     /// Returns this gcomm UUID with its incarnation number (restart counter) cleared.
-    pub fn without_incarnation(self) -> Uuid {
+    fn without_incarnation(self) -> Uuid {
         Uuid(self.0 & !INCARNATION_MASK)
-    }
-
-    /// Derives an unused gcomm UUID for the same member by incrementing the UUID's timestamp field. Deterministic.
-    pub fn derive_new_member_uuid(self) -> Uuid {
-        Uuid(self.without_incarnation().0.wrapping_add(1 << 96))
     }
 
     /// Returns whether two gcomm UUIDs identify the same member, ignoring the incarnation number that restarts change.

@@ -55,12 +55,6 @@ pub enum ModelAction {
     FallBackToSst(usize),
     /// The supervisor of a running member without quorum decides what to do.
     DecideNonPrimary(usize),
-    /// Galera executes a pending `pc.bootstrap`.
-    CompletePromotion(usize),
-    /// Galera silently drops a pending `pc.bootstrap`, as it does during a view change.
-    DropPromotion(usize),
-    /// The supervisor of a member that is still non-primary retries or ends its promotion.
-    DrivePromotion(usize),
     AbortStart(usize),
     RecordOrigin(usize),
     ApplyBacklog,
@@ -170,16 +164,8 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
                 actions.push(ModelAction::CompleteTransfer(i));
                 actions.extend(has_served.then_some(ModelAction::ReceiveIst(i)));
             }
-            // The coordinator of a joint bootstrap stops its members long before their own timeout expires.
-            SimServerState::PcRecovering
-                if node.has_unformed_synthetic_view()
-                    && node.fence.as_ref().is_some_and(|f| operation_ids.contains(&f.operation_id)) => {}
             SimServerState::PcRecovering | SimServerState::Joining { .. } => actions.push(ModelAction::AbortStart(i)),
             SimServerState::Live { .. } if node.stale_view.is_some() => actions.push(ModelAction::DetectMemberLoss(i)),
-            SimServerState::Live { primary: false, .. } if node.member_state.pending_epoch().is_some() => {
-                actions.push(ModelAction::DrivePromotion(i));
-                actions.extend(node.is_being_promoted().then_some(ModelAction::CompletePromotion(i)));
-            }
             SimServerState::Live { primary: false, .. } => actions.push(ModelAction::DecideNonPrimary(i)),
             SimServerState::Live { origin_recorded: false, .. } => actions.push(ModelAction::RecordOrigin(i)),
             SimServerState::Live { .. } => {}
@@ -247,7 +233,6 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
             if !node.last_commit_flushed {
                 actions.push(ModelAction::PowerOff { member: i, loses_unflushed: true });
             }
-            actions.extend(node.is_being_promoted().then_some(ModelAction::DropPromotion(i)));
             actions.extend((world.slow_stops && node.is_primary()).then_some(ModelAction::Terminate(i)));
             if world.agents_may_fail && world.failed_agent.is_none() {
                 actions.push(ModelAction::FailAgent(i));
@@ -320,7 +305,7 @@ fn acting_member_and_max_effects(world: &SimWorld, action: &ModelAction) -> Opti
         ModelAction::DecideStart(i) => Some((*i, 6)),
         ModelAction::StepCoordinator(index) => match world.coordinators[*index].machine.next_command() {
             Ok(CoordinatorCommand::Send(i, MemberCommand::Bootstrap(..))) => Some((i, 8)),
-            Ok(CoordinatorCommand::Send(i, MemberCommand::Stop | MemberCommand::StopIfNonPrimary)) => Some((i, 3)),
+            Ok(CoordinatorCommand::Send(i, MemberCommand::Stop)) => Some((i, 3)),
             _ => None,
         },
         ModelAction::Boot(i) | ModelAction::AbortStart(i) | ModelAction::BoshStop(i) => Some((*i, 3)),
@@ -373,7 +358,6 @@ fn bootstrap_manually(world: &mut SimWorld, i: usize) {
         position,
         group_name: None,
         donors: Vec::new(),
-        allowed_members: Vec::new(),
         datadir_fingerprint: None,
     };
     world.start_server(i, &options);
@@ -402,15 +386,6 @@ pub fn apply_action_and_probe_servers(rules: &OverridableRules, world: &mut SimW
         }
     } else {
         apply_action(rules, world, action);
-    }
-    if let Some((i, accepted)) = world.pending_joint_force.take() {
-        match world.nodes[i].server {
-            SimServerState::PcRecovering => world.pending_joint_force = Some((i, accepted)),
-            SimServerState::Live { .. } | SimServerState::Joining { .. } => {
-                record_operator_accepted_loss(world, i, &accepted)
-            }
-            SimServerState::Down | SimServerState::Stopping(_) => {}
-        }
     }
     let may_retry_force = world.pending_force_retry.is_some()
         || world.errands_retry && world.coordinators.iter().any(|c| c.machine.forced_bootstrap().is_some());
@@ -532,12 +507,6 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             (node.last_run.is_ist, node.last_run.is_sst) = (false, true);
             (node.commits, node.partial_sst) = (Some(Vec::new()), true);
         }
-        ModelAction::CompletePromotion(i) => world.complete_promotion(i),
-        ModelAction::DropPromotion(i) => {
-            spend_fault(world);
-            world.set_promotion_in_flight(i, false);
-        }
-        ModelAction::DrivePromotion(i) => world.run_next_promotion_command(i),
         ModelAction::DecideNonPrimary(i) => {
             let (decision, peers) = rules.non_primary_decision(world, i);
             world.auto_started_in_maintenance |=
@@ -591,10 +560,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
         ModelAction::CheckAbandon(i) => operator::precheck_abandon_data(world, i),
         ModelAction::DeliverAbandon => operator::deliver_abandon_request(world),
         ModelAction::RestoreBackup(i) => operator::restore_backup(rules, world, i),
-        ModelAction::ManualBootstrap(i) => {
-            bootstrap_manually(world, i);
-            world.execute_effects(i, world.transitions(i).on_bootstrap_server_adopted());
-        }
+        ModelAction::ManualBootstrap(i) => bootstrap_manually(world, i),
         ModelAction::UnsupervisedBootstrap { member: i, crashes } => {
             bootstrap_manually(world, i);
             commit_write(world);
@@ -657,8 +623,8 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
                         .ok()
                         .and_then(|proof| {
                             let member = cluster.members.iter().position(|m| m.name == proof.member())?;
-                            let (operation_id, stamp) = (coordinator.operation_id()?, world.epoch_stamp());
-                            BootstrapAttempt::from_proof(operation_id, proof, &[member], &statuses, cluster, stamp)
+                            let (operation_id, epoch_id) = (coordinator.operation_id()?, world.unused_epoch_id());
+                            BootstrapAttempt::from_proof(operation_id, proof, &[member], cluster, epoch_id)
                         });
                 world.coordinators[index].machine =
                     unfenced.map_or(coordinator.machine, Coordinator::for_single_attempt);

@@ -7,27 +7,18 @@ use protocol::coordinator::{
     BootstrapAttempt, BootstrapSequence, CommandResult, Coordinator, CoordinatorCommand, CoordinatorContext,
     CoordinatorIdentity, CoordinatorMode, CoordinatorTimeouts, FENCE_RENEWAL_INTERVAL, MemberCommand,
 };
-use protocol::rules::bootstrap::{BootstrapMethod, ForcedBootstrap};
+use protocol::rules::bootstrap::ForcedBootstrap;
 use protocol::supervisor::transitions::fence_owner_requests::RequestContext;
 use protocol::supervisor::transitions::{Effect, StartOptions, Transitions};
 use protocol::types::fence::{Fence, FenceRefused, RequestedStartMode, grant_fence, renew_fence};
-use protocol::types::position_status::{PositionSource, PositionStatus};
 
 use crate::actions::record_operator_accepted_loss;
-use crate::world::{
-    MemberBitset, SimCoordinator, SimNode, SimServerState, SimVmState, SimWorld, member_indices, node_gcomm_uuid,
-};
+use crate::world::{MemberBitset, SimCoordinator, SimNode, SimServerState, SimVmState, SimWorld, member_indices};
 use crate::{OverridableRules, observe};
 
 /// Returns an operation ID that no member or coordinator refers to.
 pub fn unused_operation_id(world: &SimWorld) -> Uuid {
-    let references = |node: &SimNode, operation_id: Uuid| {
-        let mut joint_bootstraps = node.member_state.bootstrap.intents.iter().filter_map(|a| a.participation.offer());
-        let promoted_by = node.promotion.is_some_and(|promotion| promotion.operation_id == operation_id);
-        promoted_by
-            || node.fence.as_ref().is_some_and(|f| f.operation_id == operation_id)
-            || joint_bootstraps.any(|joint| joint.operation_id == operation_id)
-    };
+    let references = |node: &SimNode, id: Uuid| node.fence.as_ref().is_some_and(|fence| fence.operation_id == id);
     let known = |operation_id: &Uuid| {
         world.coordinators.iter().any(|c| c.operation_id() == Some(*operation_id))
             || world.nodes.iter().any(|n| references(n, *operation_id))
@@ -68,7 +59,6 @@ impl SimWorld {
     pub fn start_coordinator(&mut self, host: usize, force: Option<ForcedBootstrap>) {
         let to_fence: Vec<usize> = self.member_range().filter(|j| can_reach_agent(self, host, *j)).collect();
         let attempt = BootstrapAttempt::new(unused_operation_id(self), force, &to_fence);
-        let attempt = if self.joint_bootstrap_disabled { attempt.without_joint_bootstrap() } else { attempt };
         let machine = Coordinator::for_single_attempt(attempt);
         let nodes_before_fence = if self.stale_answers { self.nodes.clone() } else { Vec::new() };
         self.coordinators.push(SimCoordinator { host, machine, clock: Duration::ZERO, nodes_before_fence });
@@ -105,30 +95,13 @@ pub fn feed_result_to_coordinator(
         // The coordinator's own VM went down in the meantime.
         return;
     };
-    // A gcomm UUID is free if no server uses it and no saved view lists it.
-    let is_free = |name: &Uuid| {
-        let knows = |node: &SimNode| {
-            node.gcomm_uuid.is_same_member(*name)
-                || node.saved_view.as_ref().is_some_and(|view| view.contains_member(*name))
-        };
-        !world.nodes.iter().any(|node| knows(node))
-    };
-    let free = |i: usize| (0..).map(|n| node_gcomm_uuid(i + 8 * n)).find(is_free).unwrap();
-    let uuids: Vec<Uuid> = world.member_range().map(free).collect();
     let operation_id = coordinator.operation_id().unwrap_or_else(|| unused_operation_id(world));
     let (mut machine, mut now, mut idle_rounds) = (coordinator.machine.clone(), coordinator.clock, 0);
     loop {
         let before = machine.clone();
         machine.on_result(
             result.clone(),
-            &CoordinatorContext {
-                cluster,
-                timeouts: TIMEOUTS,
-                now,
-                operation_id,
-                epoch_stamp: world.epoch_stamp(),
-                gcomm_uuids: &uuids,
-            },
+            &CoordinatorContext { cluster, timeouts: TIMEOUTS, now, operation_id, epoch_id: world.unused_epoch_id() },
         );
         if machine == before {
             let awaited =
@@ -140,9 +113,6 @@ pub fn feed_result_to_coordinator(
             }
             // None of the awaited members can make progress, so advance the clock.
             assert!(idle_rounds < 2, "the coordinator never times out: {machine:?}");
-            let unpromoted =
-                |i: &usize| world.nodes[*i].promotion.is_some_and(|promotion| promotion.operation_id == operation_id);
-            world.promotion_never_retried |= machine.awaited_members().iter().any(unpromoted);
             now += if idle_rounds == 0 { FENCE_RENEWAL_INTERVAL } else { LONG_TIMEOUT };
             idle_rounds += 1;
             continue;
@@ -188,8 +158,7 @@ fn can_make_progress(rules: &OverridableRules, world: &SimWorld, i: usize) -> bo
         SimServerState::PcRecovering => false,
         SimServerState::Joining { .. } | SimServerState::Stopping(_) => true,
         SimServerState::Live { primary: true, origin_recorded: false, .. } => true,
-        SimServerState::Live { primary: true, .. } => false,
-        SimServerState::Live { .. } => node.is_being_promoted() || world.retry_or_finish_promotion(i).is_some(),
+        SimServerState::Live { .. } => false,
         SimServerState::Down => {
             let (decision, _) = rules.start_decision(world, i);
             !decision.is_noop() && decision.is_allowed_by_fence(node.fence.is_some())
@@ -267,17 +236,11 @@ fn deliver_message(
 ) -> bool {
     let operation_id = coordinator.operation_id().unwrap();
     let (node, inputs) = (&world.nodes[i], world.start_inputs(i));
-    let position_status = match node.data_position() {
-        Some(position) if node.accepts_sql() => PositionStatus::Known { position, source: PositionSource::LiveSql },
-        _ => node.position_status.clone(),
-    };
     let context = RequestContext {
         operation_id,
         phase: observe::supervisor_phase(node),
         server_running: !matches!(node.server, SimServerState::Down | SimServerState::Stopping(_)),
-        is_non_primary: matches!(node.server, SimServerState::Live { primary: false, .. }),
-        position_status: &position_status,
-        awaiting_joint_view: node.has_unformed_synthetic_view(),
+        position_status: &node.position_status,
         blocking_maintenance: None,
     };
     let transitions = world.transitions(i);
@@ -285,24 +248,14 @@ fn deliver_message(
         Transitions { fence: (rules.effective_fence)(transitions.fence.as_ref(), operation_id), ..transitions };
     let start = |start, request| transitions.on_start_request(&context, start, request, &inputs, String::new());
     let result = match message {
-        MemberCommand::Stop => transitions.on_stop_request(&context, false),
-        MemberCommand::StopIfNonPrimary => transitions.on_stop_request(&context, true),
+        MemberCommand::Stop => transitions.on_stop_request(&context),
         MemberCommand::RecordIntent(intent) => transitions.on_bootstrap_intent(operation_id, intent),
         MemberCommand::Join => start(RequestedStartMode::Join, None),
-        MemberCommand::Bootstrap(BootstrapMethod::Promote, request) => {
-            start(RequestedStartMode::Promote, Some(request))
-        }
-        MemberCommand::Bootstrap(BootstrapMethod::Bootstrap, request) => {
-            start(RequestedStartMode::Bootstrap, Some(request))
-        }
+        MemberCommand::Bootstrap(request) => start(RequestedStartMode::Bootstrap, Some(request)),
     };
     let Ok(effects) = result else { return false };
-    if let (MemberCommand::Bootstrap(_, request), Some(force)) = (message, coordinator.machine.forced_bootstrap()) {
-        // A joint bootstrap takes effect only once its members have formed the view.
-        match request.joint_bootstrap {
-            Some(_) => world.pending_joint_force = Some((i, force.accept_missing.clone())),
-            None => record_operator_accepted_loss(world, i, &force.accept_missing),
-        }
+    if let (MemberCommand::Bootstrap(_), Some(force)) = (message, coordinator.machine.forced_bootstrap()) {
+        record_operator_accepted_loss(world, i, &force.accept_missing);
     }
     let own_group = |effect| match effect {
         Effect::StartServer(options) if !rules.new_group_on_force => {

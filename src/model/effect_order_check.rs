@@ -23,8 +23,7 @@ pub enum EffectKind {
     WriteGrastate,
     SetSafeToBootstrap,
     MoveGvwstate,
-    WriteGvwstate,
-    StartOrPromote,
+    StartServer,
 }
 
 fn effect_kind(effect: &Effect) -> Option<EffectKind> {
@@ -36,8 +35,7 @@ fn effect_kind(effect: &Effect) -> Option<EffectKind> {
         Effect::WriteGrastateUuid(_) | Effect::ClearGrastateSeqno | Effect::ResetStateUuid => WriteGrastate,
         Effect::SetSafeToBootstrap => SetSafeToBootstrap,
         Effect::MoveGvwstate => MoveGvwstate,
-        Effect::WriteJointView(_) | Effect::WritePcRecoveryView { .. } => WriteGvwstate,
-        Effect::StartServer(_) | Effect::Promote(_) => StartOrPromote,
+        Effect::StartServer(_) => StartServer,
         Effect::QuarantineDatadir { .. }
         | Effect::CopyStateIntoDatadir
         | Effect::StopServer(_)
@@ -76,9 +74,8 @@ fn worlds_exercising(first: EffectKind, second: EffectKind) -> Vec<SimWorld> {
     ];
     vec![
         world_after(healthy().with_slow_transfers(), &interrupted_join),
-        world_after(healthy().without_joint_bootstrap(), &actions_for_power_cycle_without_gvwstate()),
         world_after(healthy(), &actions_for_power_cycle_without_gvwstate()),
-        world_with_force_while_last_to_leave_is_down(healthy().without_joint_bootstrap()),
+        world_with_force_while_last_to_leave_is_down(healthy()),
         SimWorld::empty(3, 1, 1),
     ]
 }
@@ -97,22 +94,19 @@ fn violation_when_swapped((first, second): (EffectKind, EffectKind)) -> Option<S
     violation
 }
 
-/// Pairs of effects whose order is essential: all files are written before `mariadbd` starts, and the old
-/// `gvwstate.dat` is moved away before a new one is written.
-const REQUIRED_ORDERINGS: [(EffectKind, EffectKind); 6] = [
-    (SaveState, StartOrPromote),
-    (WriteGrastate, StartOrPromote),
-    (SetSafeToBootstrap, StartOrPromote),
-    (MoveGvwstate, WriteGvwstate),
-    (MoveGvwstate, StartOrPromote),
-    (WriteGvwstate, StartOrPromote),
+/// Pairs of effects whose order is essential: all files are written before `mariadbd` starts.
+const REQUIRED_ORDERINGS: [(EffectKind, EffectKind); 4] = [
+    (SaveState, StartServer),
+    (WriteGrastate, StartServer),
+    (SetSafeToBootstrap, StartServer),
+    (MoveGvwstate, StartServer),
 ];
 
 // Covers: H12
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn swapping_a_required_effect_ordering_violates_a_property() {
-    assert_eq!(violation_when_swapped((StartOrPromote, StartOrPromote)), None, "production order");
+    assert_eq!(violation_when_swapped((StartServer, StartServer)), None, "production order");
     check_all_rows(REQUIRED_ORDERINGS, |pair| assert!(violation_when_swapped(pair).is_some(), "{pair:?}"));
 }
 
@@ -122,7 +116,7 @@ fn swapping_a_required_effect_ordering_violates_a_property() {
 #[ignore = "run by ci/test model"]
 fn exhaustive_swapping_other_effect_orderings_is_harmless() {
     let lists = [
-        &[SaveFence, SaveState, WriteGrastate, SetSafeToBootstrap, MoveGvwstate, WriteGvwstate, StartOrPromote][..],
+        &[SaveFence, SaveState, WriteGrastate, SetSafeToBootstrap, MoveGvwstate, StartServer][..],
         &[AbandonDatadir, SaveState, InstallBackup],
     ];
     let pairs_in = |kinds: &'static [EffectKind]| {

@@ -17,10 +17,6 @@ use crate::world::{
 };
 
 impl SimNode {
-    fn gvwstate(&self) -> Option<&SavedView> {
-        self.synthetic_view.as_ref().or(self.saved_view.as_ref())
-    }
-
     fn state_message(&self, is_bootstrap_view: bool) -> StateMessage {
         StateMessage {
             is_joined: self.is_primary(),
@@ -66,23 +62,13 @@ impl SimWorld {
             Some(start_seqno) => data_seqno != Some(start_seqno),
             None => data_seqno.is_some() && options.position.is_some(),
         };
-        let finds_a_view = node.gvwstate().is_some();
+        let finds_a_view = node.saved_view.is_some();
         // All members that start with a corrupt gvwstate.dat end up with the same gcomm UUID.
-        self.wrong_start_files |= node.gvwstate_corrupt && node.synthetic_view.is_none();
+        self.wrong_start_files |= node.gvwstate_corrupt;
         self.wrong_start_files |= match options.mode {
             StartMode::Bootstrap => !allowed,
             StartMode::Join => finds_a_view,
-            // A member that waits for a peer's promotion must start without a view.
-            StartMode::PcRecovery | StartMode::JointBootstrap => {
-                finds_a_view
-                    == node
-                        .member_state
-                        .bootstrap
-                        .intents
-                        .iter()
-                        .filter_map(|intent| intent.participation.view_members())
-                        .any(<[_]>::is_empty)
-            }
+            StartMode::PcRecovery => !finds_a_view,
             StartMode::Adopted => false,
         };
         node.last_run = SimLastRunLogFacts { pid, ..SimLastRunLogFacts::default() };
@@ -92,10 +78,10 @@ impl SimWorld {
         match options.mode {
             // With a saved view, Galera waits for its members in any start mode, unless a primary component admits it.
             StartMode::Join if !finds_a_view => self.join_primary_component(i),
-            StartMode::Join | StartMode::PcRecovery | StartMode::JointBootstrap => {
+            StartMode::Join | StartMode::PcRecovery => {
                 self.choose_gcomm_uuid(i);
                 let node = &mut self.nodes[i];
-                node.group.view_seq = node.gvwstate().map_or(0, |view| view.seq);
+                node.group.view_seq = node.saved_view.as_ref().map_or(0, |view| view.seq);
                 node.server = SimServerState::PcRecovering;
                 self.merge_components();
             }
@@ -129,7 +115,7 @@ impl SimWorld {
     /// Gives a starting node the UUID in its `gvwstate.dat`, or else one that it has never had.
     fn choose_gcomm_uuid(&mut self, i: usize) {
         let node = &mut self.nodes[i];
-        if let Some(view) = node.gvwstate() {
+        if let Some(view) = node.saved_view.as_ref() {
             node.gcomm_uuid = view.my_uuid;
         } else {
             node.generated_uuids += 1;
@@ -137,8 +123,8 @@ impl SimWorld {
         }
     }
 
-    /// Makes `members` one primary view, and runs the state exchange. `is_bootstrap` means that PC recovery or
-    /// `pc.bootstrap` made the view primary.
+    /// Makes `members` one primary view, and runs the state exchange. `is_bootstrap` means that PC recovery made
+    /// the view primary.
     pub fn install_primary_view(&mut self, members: MemberBitset, is_bootstrap: bool) {
         let nodes: Vec<usize> = member_indices(members).collect();
         let uuids: Vec<Uuid> = nodes.iter().map(|i| self.nodes[*i].gcomm_uuid).collect();
@@ -155,7 +141,7 @@ impl SimWorld {
         self.newest_view = Some(view.id());
         for i in nodes {
             let node = &mut self.nodes[i];
-            (node.synthetic_view, node.gvwstate_corrupt, node.promotion) = (None, false, None);
+            node.gvwstate_corrupt = false;
             node.saved_view = Some(SavedView { my_uuid: node.gcomm_uuid, ..view.clone() });
             node.group = SimGroupMemory {
                 view_seq: view.seq,
@@ -248,7 +234,9 @@ impl SimWorld {
             return self.install_primary_view(remaining, false);
         }
         for i in member_indices(remaining) {
-            self.nodes[i].group.has_quorum = false;
+            let group = &mut self.nodes[i].group;
+            // A view without quorum has a number too.
+            (group.view_seq, group.has_quorum) = (group.view_seq + u32::from(had_quorum), false);
             self.nodes[i].become_non_primary(remaining);
         }
     }
@@ -282,7 +270,7 @@ impl SimWorld {
         }
         (node.server, node.last_commit_flushed, node.stale_view, node.pc_recovery_baseline) =
             (SimServerState::Down, true, None, None);
-        (node.group, node.start_position, node.promotion) = (SimGroupMemory::default(), None, None);
+        (node.group, node.start_position) = (SimGroupMemory::default(), None);
         if let Some(group) = group {
             self.shrink_component(group, group & !(1 << i), false);
         }
@@ -307,7 +295,7 @@ impl SimWorld {
         node.grastate = SimGrastate { has_state_uuid: true, seqno, safe_to_bootstrap: alone };
         (node.server, node.last_commit_flushed, node.saved_view, node.last_run.clean_shutdown) =
             (SimServerState::Down, true, None, true);
-        (node.group, node.stale_view, node.promotion) = (SimGroupMemory::default(), None, None);
+        (node.group, node.stale_view) = (SimGroupMemory::default(), None);
         self.shrink_component(component, remaining, true);
         alone
     }
@@ -370,8 +358,8 @@ impl SimWorld {
             return self.install_primary_view(present, false);
         }
         let waits_for_present = |node: &SimNode| {
-            let first_view = nodes().next().and_then(|first| first.gvwstate());
-            let view = node.gvwstate().filter(|view| first_view.is_some_and(|first| first.is_same_view(view)));
+            let first_view = nodes().next().and_then(|first| first.saved_view.as_ref());
+            let view = node.saved_view.as_ref().filter(|view| first_view.is_some_and(|first| first.is_same_view(view)));
             node.server == SimServerState::PcRecovering
                 && view.is_some_and(|view| view.members.len() == nodes().count() && view.members.iter().all(is_present))
         };

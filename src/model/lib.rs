@@ -9,7 +9,7 @@
 //!
 //! Modules:
 //! - `world`, `actions`: the state of the model and its transitions.
-//! - `galera_sim`, `quorum`, `promotion`: simulated Galera.
+//! - `galera_sim`, `quorum`: simulated Galera.
 //! - `supervisor`, `coordinator`, `arbitrator`, `operator`, `observe`: adapters between the model and the production code.
 //! - `tests`, `stale_node_tests`, `effect_order_check`, `eviction_check`, `writer_check`: the model runs.
 //! - `proptests`, `regressions`: tests that span several rules and do not use the model checker.
@@ -23,7 +23,6 @@ mod eviction_check;
 mod galera_sim;
 mod observe;
 mod operator;
-mod promotion;
 mod proptests;
 mod quorum;
 mod quorum_traces;
@@ -166,7 +165,6 @@ const NO_DEADLOCK: &str = "no deadlock";
 const START_POSITION_IS_CORRECT: &str = "the start position matches the data";
 const START_FILES_ARE_CORRECT: &str = "Galera's state files match the start mode";
 const DECISIONS_FOLLOW_FENCE: &str = "decisions use only observations taken after fencing";
-const DROPPED_PROMOTION_IS_RETRIED: &str = "a dropped promotion is retried";
 const NO_AUTO_START_IN_MAINTENANCE: &str = "nothing starts automatically in maintenance mode";
 const PRIMARY_AFTER_POWER_LOSS: &str = "a primary component forms after a power loss";
 
@@ -227,11 +225,6 @@ impl Model for ProtocolModel {
             // Covers: G8, G16
             Property::always(NO_DEADLOCK, |model: &ProtocolModel, world: &SimWorld| {
                 actions::is_deadlock_free(&model.rules, world)
-            }),
-            // Without a retry, the coordinator would wait for its ten-minute timeout.
-            // Covers: R1
-            Property::always(DROPPED_PROMOTION_IS_RETRIED, |_: &ProtocolModel, world: &SimWorld| {
-                !world.promotion_never_retried
             }),
             // Covers: H1
             Property::always(NO_AUTO_START_IN_MAINTENANCE, |_: &ProtocolModel, world: &SimWorld| {

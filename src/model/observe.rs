@@ -14,7 +14,7 @@ use galera::wsrep_recover::RecoveredPosition;
 use protocol::fixtures::{down_member, member, primary_member, refusing_peer, unreachable_peer};
 use protocol::rules::position::{
     DatadirInspection, LastRunEvidence, determine_offline_position, determine_position_status,
-    discard_outdated_start_position, has_unrecorded_bootstrap, joint_view_never_formed,
+    discard_outdated_start_position, has_unrecorded_bootstrap,
 };
 use protocol::state::DatadirFingerprint;
 use protocol::types::datadir::{DatadirState, FileState};
@@ -100,13 +100,11 @@ pub fn inspect_datadir(node: &SimNode) -> DatadirInspection {
     let at = |seqno| Position::new(node.state_uuid(), seqno);
     let unrecorded_bootstrap =
         has_unrecorded_bootstrap(&disk, member_state, &evidence).then(|| run.bootstrap_seqno.and_then(at));
-    let joint_view_unused = joint_view_never_formed(node.has_unformed_synthetic_view(), &position_status, member_state);
     DatadirInspection {
         position_status,
         suspicion,
         last_run: evidence,
         unrecorded_bootstrap,
-        joint_view_unused,
         tables_without_files: Vec::new(),
         fingerprint: None,
     }

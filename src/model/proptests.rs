@@ -71,12 +71,12 @@ proptest! {
 
         let shuffled: Vec<PeerStatus> = order.iter().filter_map(|n| peers.get(*n).cloned()).collect();
         let reordered = find_automatic_proof(&BootstrapEvidence::new(&cluster, &shuffled, FenceCheck::AssumeFenced));
-        let components = |p: &BootstrapProof| (p.rule(), p.member().to_owned(), p.position(), p.method());
+        let components = |p: &BootstrapProof| (p.rule(), p.member().to_owned(), p.position());
         prop_assert_eq!(actual.as_ref().ok().map(components), reordered.as_ref().ok().map(components));
         for (n, own) in observations(&peers) {
             let (others, mut reversed) = (peers_except(&peers, n), peers_except(&peers, n));
             reversed.reverse();
-            let recovers_pc = |others| matches!(check_pc_recovery(own, others), PcRecoveryDecision::Ready { .. });
+            let recovers_pc = |others| matches!(check_pc_recovery(&cluster, own, others), PcRecoveryDecision::Ready { .. });
             prop_assert_eq!(recovers_pc(&others), recovers_pc(&reversed));
             for intent in [(false, false), (true, false), (false, true)] {
                 let intent = BoshStopIntent { deployment_deleted: intent.0, instance_deleted: intent.1, restarts: !intent.1 };

@@ -20,9 +20,7 @@ use protocol::rules::position::{
 };
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
-use protocol::state::{
-    BootstrapIntent, BootstrapProgress, JointParticipation, MemberNameAndInstanceId, MemberState, PendingJoin,
-};
+use protocol::state::{BootstrapIntent, BootstrapProgress, MemberNameAndInstanceId, MemberState, PendingJoin};
 use protocol::supervisor::transitions::{Effect, EpochStamp, Transitions};
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::datadir::FileState;
@@ -56,13 +54,7 @@ fn with_last_members(observation: Observation, ids: &[u32]) -> Observation {
 /// Returns an intent to bootstrap from mysql/1.
 fn bootstrap_intent(epoch_id: Uuid) -> BootstrapIntent {
     let member_id = MemberNameAndInstanceId { name: "mysql/1".into(), instance_id: "id-1".into() };
-    BootstrapIntent {
-        epoch_id,
-        bootstrap_member: member_id,
-        promoted_gcomm_uuid: None,
-        epoch_history: Default::default(),
-        participation: JointParticipation::None,
-    }
+    BootstrapIntent { epoch_id, bootstrap_member: member_id }
 }
 
 /// Returns the topology of a three-member cluster after `name` was removed from the deployment.
@@ -98,7 +90,7 @@ fn manual_promotion_stays_unrecorded_across_view_changes() {
         .with_saved_view(saved_view_with_flag(1, 21, &[1], false));
     assert!(has_unrecorded_bootstrap(&b.disk, &b.member_state, &LastRunEvidence::default()));
     assert!(matches!(
-        check_pc_recovery(&b, &[reachable(down_member(0, 38)), reachable(c)]),
+        check_pc_recovery(&cluster_of_size(3), &b, &[reachable(down_member(0, 38)), reachable(c)]),
         PcRecoveryDecision::Blocked(_)
     ));
 }
@@ -113,7 +105,7 @@ fn manually_promoted_saved_view_is_detected_after_crash() {
     });
     assert!(has_unrecorded_bootstrap(&c.disk, &c.member_state, &LastRunEvidence::default()));
     assert!(matches!(
-        check_pc_recovery(&c, &[reachable(down_member(0, 30)), reachable(down_member(1, 40))]),
+        check_pc_recovery(&cluster_of_size(3), &c, &[reachable(down_member(0, 30)), reachable(down_member(1, 40))]),
         PcRecoveryDecision::Blocked(_)
     ));
 }
@@ -184,7 +176,6 @@ fn failed_pc_recovery_is_not_a_graceful_leave() {
         suspicion: DataSuspicion::None,
         last_run: LastRunEvidence::default(),
         unrecorded_bootstrap: None,
-        joint_view_unused: false,
         tables_without_files: Vec::new(),
         fingerprint: None,
     };
@@ -245,9 +236,10 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
     assert!(explains(10) && !explains(1));
     // The other members are ahead, so the joiner's view is not used for PC recovery.
     let others = [reachable(down_member(0, 41)), reachable(down_member(1, 143))];
-    assert!(
-        matches!(check_pc_recovery(&joiner, &others), PcRecoveryDecision::Blocked(PcRecoveryBlocked::MemberAhead(name, _)) if name == "mysql/0")
-    );
+    assert!(matches!(
+        check_pc_recovery(&cluster_of_size(3), &joiner, &others),
+        PcRecoveryDecision::Blocked(PcRecoveryBlocked::MayLackCommits)
+    ));
     // A process that the supervisor did not start, or one that logs `start_prim`, does count as a manual bootstrap.
     let manual = LastRunEvidence::from_error_log(
         &log_markers_of_last_run(&log.replace("process 17", "process 18")),
@@ -369,7 +361,7 @@ fn pc_recovery_checks_for_removed_members() {
         .is_err()
     );
     assert!(matches!(
-        check_pc_recovery(&observation_of(0), &[reachable(observation_of(1))]),
+        check_pc_recovery(&cluster_without("mysql/2"), &observation_of(0), &[reachable(observation_of(1))]),
         PcRecoveryDecision::Blocked(_)
     ));
 }
@@ -534,7 +526,7 @@ fn bootstrap_intent_of_missing_member_blocks_bootstrap() {
         if !actual.contains(expected) {
             wrong.push(format!("{case}: {actual}"));
         }
-        let restored = check_pc_recovery(&last(), &statuses[1..]);
+        let restored = check_pc_recovery(&cluster_of_size(3), &last(), &statuses[1..]);
         if matches!(restored, PcRecoveryDecision::Ready { .. }) && expected != "mysql/0" {
             wrong.push(format!("{case}: PC recovery was allowed"));
         }
@@ -639,35 +631,19 @@ fn join_is_refused_while_component_may_be_forked() {
     });
 }
 
-// The supervisor exited before the requested promotion took effect, so the promotion is no longer pending.
+// The supervisor failed after it had prepared the epoch, and before it started the server.
 #[test]
 fn abandoned_bootstrap_intent_does_not_block_bootstrap() {
     let id = Uuid::from_u128(9);
-    let set_pending_epoch = |o: &mut Observation, promotes: bool| {
-        let epoch = o.member_state.epoch_history.next_epoch(id, STATE_UUID, 48, "mysql/1");
+    let chosen = down_member(1, 48).with(|o| {
         let prior_epochs = o.member_state.epoch_history.clone();
-        o.member_state.set_pending_epoch(epoch, prior_epochs, false);
-        if promotes {
-            o.member_state.mark_promotion_requested();
-            // The restarted supervisor discards the pending epoch.
-            o.member_state.resolve_pending_epoch(None);
-        }
-    };
-    let with_intent = |o: Observation| o.with(|o| o.member_state.record_bootstrap_intent(bootstrap_intent(id)));
-    for (promotes, case) in [(false, "failed before the promotion"), (true, "supervisor exited during it")] {
-        let survivor = non_primary_member(1, 48, 1)
-            .with_phase(SupervisorPhase::Serving)
-            .with_view_age(90)
-            .with(|o| set_pending_epoch(o, promotes));
-        let statuses = [
-            reachable(with_intent(down_member(0, 48))),
-            reachable(survivor),
-            reachable(with_intent(down_member(2, 48))),
-        ];
-        let actual =
-            find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
-        assert!(actual.is_ok(), "{case}: {actual:?}");
-    }
+        o.member_state.set_pending_epoch(prior_epochs.next_epoch(id, STATE_UUID, 48, "mysql/1"), prior_epochs, false);
+    });
+    let with_intent = |n| down_member(n, 48).with(|o| o.member_state.record_bootstrap_intent(bootstrap_intent(id)));
+    let statuses = [with_intent(0), chosen, with_intent(2)].map(reachable);
+    let actual =
+        find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+    assert!(actual.is_ok(), "{actual:?}");
 }
 
 // The promotion was observed but had no epoch yet when the server stopped gracefully, which removes gvwstate.dat.
@@ -761,82 +737,6 @@ fn pc_recovery_of_unobserved_view_is_not_manual() {
     member_state.record_upcoming_server_start(true);
     member_state.record_primary_view(saved_view_with_flag(0, 11, &[0, 1], true).content().cloned().unwrap());
     assert!(member_state.origin.unrecorded_bootstrap_view.is_none());
-}
-
-// A coordinator promoted mysql/1 in place, together with mysql/2. Both lose power before mysql/2 records the epoch.
-#[test]
-fn jointly_promoted_member_adopts_the_new_epoch() {
-    let id = Uuid::from_u128(9);
-    let (first, second) = (state_with_epochs(&[(1, 0)]), state_with_epochs(&[(1, 0), (9, 48)]));
-    let intent = BootstrapIntent {
-        promoted_gcomm_uuid: Some(gcomm_uuid(1)),
-        epoch_history: second.epoch_history.clone(),
-        ..bootstrap_intent(id)
-    };
-    let promoted = |n: u32| saved_view_with_flag(n, 20, &[1, 2], true);
-    let coordinator = down_member(1, 50).with_saved_view(promoted(1)).with_member_state(second.clone()).with(|o| {
-        o.member_state.origin.recorded_view = promoted(1).content().map(|v| v.id());
-    });
-    let with_intent = |o: Observation| {
-        o.with_member_state(first.clone()).with(|o| o.member_state.record_bootstrap_intent(intent.clone()))
-    };
-    let follower = with_intent(down_member(2, 50))
-        .with_saved_view(promoted(2))
-        .with(|o| o.member_state.resolve_pending_epoch(promoted(2).content()));
-    assert_eq!(
-        (&follower.member_state.epoch_history, follower.member_state.data.epoch_id),
-        (&second.epoch_history, Some(id))
-    );
-    let statuses = [reachable(with_intent(down_member(0, 48))), reachable(coordinator), reachable(follower)];
-    let actual =
-        find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
-    assert!(actual.as_ref().is_ok_and(|proof| proof.position() == Some(position_at(50))), "{actual:?}");
-    // A manual promotion in a different component does not match the intent.
-    let other = with_intent(down_member(0, 48))
-        .with(|o| o.member_state.resolve_pending_epoch(saved_view_with_flag(0, 20, &[0], true).content()));
-    assert!(
-        other.member_state.origin.unrecorded_bootstrap_view.is_some()
-            && other.member_state.epoch_history == first.epoch_history
-    );
-}
-
-// Galera dropped the first promotion of mysql/1 and a second was requested. The peers recorded both intents.
-#[test]
-fn member_adopts_epoch_of_latest_promotion_intent() {
-    let (x, y) = (Uuid::from_u128(9), Uuid::from_u128(10));
-    let intent_for = |id: u128| BootstrapIntent {
-        promoted_gcomm_uuid: Some(gcomm_uuid(1)),
-        epoch_history: epoch_history(&[(1, 0), (id, 48)]),
-        ..bootstrap_intent(Uuid::from_u128(id))
-    };
-    let mut member_state = state_with_epochs(&[(1, 0)]);
-    member_state.record_bootstrap_intent(intent_for(9));
-    member_state.record_bootstrap_intent(intent_for(10));
-    member_state.record_primary_view(saved_view_with_flag(2, 20, &[1, 2], true).content().cloned().unwrap());
-    assert_eq!(
-        (member_state.data.epoch_id, member_state.epoch_history.contains(x)),
-        (Some(y), false),
-        "otherwise the epoch histories would differ permanently"
-    );
-}
-
-// A promotion never took effect, all members lost power, and PC recovery restored the earlier view.
-#[test]
-fn pc_recovery_does_not_adopt_promotion_intent() {
-    let mut member_state = state_with_epochs(&[(1, 0)]);
-    member_state.record_primary_view(saved_view(2, 9, &[0, 1, 2]).content().cloned().unwrap());
-    member_state.record_bootstrap_intent(BootstrapIntent {
-        promoted_gcomm_uuid: Some(gcomm_uuid(1)),
-        epoch_history: epoch_history(&[(1, 0), (9, 48)]),
-        ..bootstrap_intent(Uuid::from_u128(9))
-    });
-    member_state.resolve_pending_epoch(saved_view(2, 9, &[0, 1, 2]).content());
-    member_state.record_upcoming_server_start(true);
-    member_state.record_primary_view(saved_view_with_flag(2, 10, &[0, 1, 2], true).content().cloned().unwrap());
-    assert_eq!(
-        (member_state.data.epoch_id, member_state.origin.unrecorded_bootstrap_view),
-        (Some(Uuid::from_u128(1)), None)
-    );
 }
 
 // `--accept-missing` can name a member that was removed from the deployment, but not a name that never existed.

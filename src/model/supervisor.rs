@@ -22,8 +22,8 @@ use protocol::types::observation::{Observation, StartMode};
 use crate::effect_order_check::swap_effects;
 use crate::observe::{self, cached_observation, datadir_fingerprint, grastate_file, inspect_datadir};
 use crate::world::{
-    BACKUP_COMMITS, SimGrastate, SimNode, SimPromotion, SimServerState, SimStop, SimVmState, SimWorld,
-    SupervisorMutation, member_indices, process_id,
+    BACKUP_COMMITS, SimGrastate, SimNode, SimServerState, SimStop, SimVmState, SimWorld, SupervisorMutation,
+    member_indices, process_id,
 };
 
 pub const MEMBER_NAMES: [&str; 8] =
@@ -33,7 +33,7 @@ impl SimNode {
     /// Replaces the data directory with one that has no `gvwstate.dat`.
     fn replace_datadir(&mut self, data: Option<Vec<u8>>, grastate: SimGrastate) {
         (self.commits, self.grastate, self.partial_sst) = (data, grastate, false);
-        (self.saved_view, self.synthetic_view, self.gvwstate_corrupt) = (None, None, false);
+        (self.saved_view, self.gvwstate_corrupt) = (None, false);
     }
 }
 
@@ -136,13 +136,8 @@ impl SimWorld {
                 Effect::ResetStateUuid => (node.grastate.has_state_uuid, node.grastate.seqno) = (false, None),
                 Effect::SetSafeToBootstrap => node.grastate.safe_to_bootstrap = true,
                 Effect::MoveGvwstate => {
-                    (node.saved_view, node.synthetic_view) = (None, None);
+                    node.saved_view = None;
                     node.gvwstate_corrupt &= self.mutation == Some(SupervisorMutation::KeepCorruptGvwstate);
-                }
-                Effect::WriteJointView(view) => node.synthetic_view = Some(view),
-                Effect::WritePcRecoveryView { view, use_new_uuids } => {
-                    let use_new_uuids = use_new_uuids && self.mutation != Some(SupervisorMutation::ReuseGcommUuids);
-                    node.synthetic_view = Some(if use_new_uuids { view.with_new_member_uuids() } else { view });
                 }
                 Effect::QuarantineDatadir { .. } => {
                     node.replace_datadir(None, SimGrastate::default());
@@ -177,7 +172,6 @@ impl SimWorld {
                 {
                     self.start_coordinator(i, None)
                 }
-                Effect::Promote(operation_id) => node.promotion = Some(SimPromotion { operation_id, in_flight: true }),
                 // Re-evaluation needs no effect: the next decision is a separate model action.
                 Effect::Reevaluate
                 | Effect::CoordinateBootstrap(..)

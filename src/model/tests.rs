@@ -153,14 +153,6 @@ fn world_with_non_primary_survivor(faults: u8) -> SimWorld {
     world_after(SimWorld::healthy(3, faults, 1), &actions)
 }
 
-/// Advances `initial` until `pc.bootstrap` has just been issued on mysql/0.
-fn advance_to_promotion(initial: SimWorld) -> SimWorld {
-    let coordinated = std::iter::successors(Some(world_after(initial, &[ModelAction::DecideNonPrimary(0)])), |world| {
-        Some(world_after(world.clone(), &[ModelAction::StepCoordinator(0)]))
-    });
-    coordinated.take(20).find(|world| world.nodes[0].is_being_promoted()).unwrap()
-}
-
 /// Returns actions after which an errand's start request to mysql/0 is still in flight and its fences have expired.
 fn delayed_start_request() -> Vec<ModelAction> {
     let mut actions = vec![ModelAction::RunErrand(2)];
@@ -175,6 +167,10 @@ fn delayed_start_request() -> Vec<ModelAction> {
 
 /// Advances `initial` without faults until all coordinators have finished.
 fn run_coordinator_to_completion(initial: SimWorld) -> SimWorld {
+    run_until(initial, |world| world.coordinators.is_empty())
+}
+
+fn run_until(initial: SimWorld, is_done: fn(&SimWorld) -> bool) -> SimWorld {
     let advance = |world: &SimWorld| {
         let is_automatic = |action: &ModelAction| {
             matches!(
@@ -186,13 +182,12 @@ fn run_coordinator_to_completion(initial: SimWorld) -> SimWorld {
         actions::enabled_actions(world, &mut possible);
         Some(world_after(world.clone(), &possible.into_iter().filter(is_automatic).collect::<Vec<_>>()))
     };
-    std::iter::successors(Some(initial), advance).take(99).find(|world| world.coordinators.is_empty()).unwrap()
+    std::iter::successors(Some(initial), advance).take(99).find(is_done).unwrap()
 }
 
 /// Returns a state in which mysql/0 has a commit that a forced bootstrap from mysql/1 discarded.
 pub fn world_with_diverged_member(faults: u8) -> SimWorld {
-    let forced =
-        world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, faults, 2).without_joint_bootstrap());
+    let forced = world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, faults, 2));
     let refused =
         world_after(run_coordinator_to_completion(forced), &[ModelAction::Boot(0), ModelAction::DecideStart(0)]);
     assert!(refused.nodes[0].member_state.data.divergence.is_some());
@@ -217,14 +212,16 @@ fn world_with_cut_off_member(faults: u8) -> SimWorld {
 
 // Covers: H14
 #[test]
-fn majority_is_promoted_while_a_member_is_cut_off() {
-    let started = world_after(world_with_cut_off_member(0), &[ModelAction::DecideNonPrimary(1)]);
-    let steps = std::iter::successors(Some(started), |world| {
-        Some(world_after(world.clone(), &[ModelAction::StepCoordinator(0)]))
-    });
-    let promoting = steps.take(20).find(|world| world.nodes[1].is_being_promoted()).unwrap();
-    assert!(promoting.nodes.iter().all(|node| node.fence.is_some()));
+fn cluster_recovers_while_galera_cannot_reach_one_member() {
+    let started = world_after(world_with_cut_off_member(0), &[ModelAction::DecideNonPrimary(0)]);
+    run_until(started, |world| !world.primary_components().is_empty());
     assert_eq!(find_property_violations(world_with_cut_off_member(0), OverridableRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+fn properties_hold_when_a_survivor_without_quorum_stops_slowly() {
+    let initial = world_with_non_primary_survivor(0).with_slow_stops();
+    assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
 }
 
 #[test]
@@ -236,9 +233,8 @@ fn properties_hold_with_a_fault_while_a_member_is_cut_off() {
 // Covers: G9, H12, H13
 #[test]
 fn properties_hold_with_errand_and_one_fault() {
-    let errand = || SimWorld::healthy(3, 1, 1).with_bootstrap_errand_budget(1);
-    assert_eq!(find_property_violations(errand(), OverridableRules::PRODUCTION), [""; 0]);
-    assert_eq!(find_property_violations(errand().without_joint_bootstrap(), OverridableRules::PRODUCTION), [""; 0]);
+    let errand = SimWorld::healthy(3, 1, 1).with_bootstrap_errand_budget(1);
+    assert_eq!(find_property_violations(errand, OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // The errand polls, follows another coordinator, waits for joiners and retries, as it does in production.
@@ -306,13 +302,16 @@ fn properties_hold_when_galera_detects_member_loss_late() {
 // Covers: H14
 #[test]
 fn properties_hold_with_stale_answers_from_before_the_fence() {
-    assert_eq!(
-        find_property_violations(
-            SimWorld::healthy(3, 1, 0).with_bootstrap_errand_budget(1).with_stale_poll_answers(),
-            OverridableRules::PRODUCTION
-        ),
-        [""; 0]
-    );
+    let outage = world_after(SimWorld::healthy(3, 0, 0), &actions_for_power_cycle_without_gvwstate());
+    let initial = outage.with_bootstrap_errand_budget(1).with_stale_poll_answers();
+    assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+#[ignore = "run by ci/test --extended"]
+fn properties_hold_with_stale_answers_after_any_fault() {
+    let initial = SimWorld::healthy(3, 1, 0).with_bootstrap_errand_budget(1).with_stale_poll_answers();
+    assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // A member with an unreadable state file is not evidence for a proof, and blocks automatic bootstraps.
@@ -322,37 +321,6 @@ fn properties_hold_with_stale_answers_from_before_the_fence() {
 fn properties_hold_with_corrupt_state_or_gvwstate() {
     assert_eq!(
         find_property_violations(SimWorld::healthy(3, 2, 1).with_file_corruption(), OverridableRules::PRODUCTION),
-        [""; 0]
-    );
-}
-
-// The supervisor retries the promotion until it succeeds or the operation ends.
-// Covers: R1
-#[test]
-fn properties_hold_when_galera_drops_a_promotion() {
-    for initial in [world_with_non_primary_survivor(0), world_with_non_primary_survivor(0).without_joint_bootstrap()] {
-        assert_eq!(
-            find_property_violations(
-                world_after(advance_to_promotion(initial), &[ModelAction::DropPromotion(0)]),
-                OverridableRules::PRODUCTION
-            ),
-            [""; 0]
-        );
-    }
-}
-
-// A member that arrives just after the promotion is not in the view with the bootstrap flag. Once the promoted member
-// leaves, that late member holds the only record of the promotion.
-// Covers: H13
-#[test]
-fn properties_hold_when_promoted_member_leaves_immediately() {
-    let actions =
-        [ModelAction::DecideStart(1), ModelAction::CompletePromotion(0), ModelAction::Commit, ModelAction::BoshStop(0)];
-    assert_eq!(
-        find_property_violations(
-            world_after(advance_to_promotion(world_with_non_primary_survivor(0)), &actions),
-            OverridableRules::PRODUCTION
-        ),
         [""; 0]
     );
 }
@@ -502,15 +470,8 @@ fn properties_hold_when_operator_restores_a_backup() {
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_when_member_bootstraps_alone_and_is_lost() {
-    for initial in [SimWorld::healthy(3, 1, 1), SimWorld::healthy(3, 1, 1).without_joint_bootstrap()] {
-        assert_eq!(
-            find_property_violations(
-                world_with_force_while_last_to_leave_is_down(initial),
-                OverridableRules::PRODUCTION
-            ),
-            [""; 0]
-        );
-    }
+    let initial = world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, 1, 1));
+    assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // However a manual bootstrap is done, its component must not be mistaken for a continuation of the old one.
@@ -540,19 +501,9 @@ fn properties_hold_with_manual_bootstrap_after_aborted_start() {
         healthy(),
         &[Commit, PowerLoss { loses_unflushed: true }, Boot(2), Boot(0), Boot(1), DecideStart(2), DecideStart(1)],
     );
-    let coordinated = world_after(in_pc_recovery.clone(), &[AbortStart(2), AbortStart(1), DecideStart(0)]);
-    let start_allowed = |world: &SimWorld| world.nodes[1].fence.as_ref().is_some_and(|fence| fence.start_allowed);
-    let coordinated =
-        std::iter::successors(Some(coordinated), |world| Some(world_after(world.clone(), &[StepCoordinator(0)])))
-            .find(start_allowed)
-            .unwrap();
-    let in_joint_bootstrap = world_after(coordinated, &[DecideStart(1), CrashCoordinator(0)]);
-    assert!(in_joint_bootstrap.nodes[1].has_unformed_synthetic_view());
     let joining = world_after(healthy().with_slow_transfers(), &[BoshStop(1), Commit, Boot(1), DecideStart(1)]);
     let rows = [
         (world_after(in_pc_recovery, &[BoshStop(1)]), "stopped during PC recovery"),
-        (world_after(in_joint_bootstrap.clone(), &[AbortStart(1)]), "joint bootstrap aborted"),
-        (world_after(in_joint_bootstrap, &[BoshStop(1)]), "stopped during a joint bootstrap"),
         (world_after(joining, &[BoshStop(1), BoshStop(2), BoshStop(0)]), "stopped during a join"),
     ];
     table_test::check_all_rows(rows, |(world, case)| {
@@ -752,8 +703,7 @@ fn removing_any_rule_violates_a_property() {
             "a start request must match the fence and is single-use",
             OverridableRules { effective_fence: accept_any_operation, ..rules.clone() },
             world_after(
-                world_after(healthy().without_joint_bootstrap(), &actions_for_power_cycle_without_gvwstate())
-                    .with_bootstrap_errand_budget(1),
+                world_after(healthy(), &actions_for_power_cycle_without_gvwstate()).with_bootstrap_errand_budget(1),
                 &delayed_start_request(),
             ),
             &[AT_MOST_ONE_PRIMARY][..],
@@ -773,7 +723,7 @@ fn removing_any_rule_violates_a_property() {
         (
             "a recorded bootstrap intent may have been carried out",
             OverridableRules { distort_status: ignore_bootstrap_intents, ..rules.clone() },
-            world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, 1, 1).without_joint_bootstrap()),
+            world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, 1, 1)),
             // Two checker threads race, so either property can be reported first.
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS, AT_MOST_ONE_PRIMARY][..],
         ),
@@ -834,16 +784,10 @@ fn removing_any_effect_violates_a_property() {
         (SupervisorMutation::SkipWriteGrastate, world_with_joiner(), START_POSITION_IS_CORRECT),
         (SupervisorMutation::SkipIsolateBeforeStop, world_with_joiner(), PRIMARY_HAS_ACKNOWLEDGED_COMMITS),
         (
-            SupervisorMutation::SkipPromotionRetry,
-            advance_to_promotion(world_with_non_primary_survivor(1)),
-            DROPPED_PROMOTION_IS_RETRIED,
-        ),
-        (
             SupervisorMutation::KeepCorruptGvwstate,
             SimWorld::healthy(3, 2, 0).with_file_corruption(),
             START_FILES_ARE_CORRECT,
         ),
-        (SupervisorMutation::ReuseGcommUuids, world_with_partial_heal(), PRIMARY_HAS_ACKNOWLEDGED_COMMITS),
         (
             SupervisorMutation::IgnoreForceExpiry,
             run_coordinator_to_completion(world_forced_beside_empty_disks()),

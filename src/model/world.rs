@@ -127,8 +127,6 @@ pub struct SimNode {
     pub saved_view: Option<SavedView>,
     /// Whether `gvwstate.dat` exists but cannot be parsed.
     pub gvwstate_corrupt: bool,
-    /// A view that the supervisor wrote to `gvwstate.dat` for PC recovery, and that has not formed yet.
-    pub synthetic_view: Option<SavedView>,
     /// The server's UUID in the Galera group. Changes whenever the server starts without `gvwstate.dat`.
     pub gcomm_uuid: Uuid,
     /// The number of those changes so far.
@@ -150,15 +148,6 @@ pub struct SimNode {
     /// The server's Galera group name; `None` for the default cluster name.
     pub group_name: Option<String>,
     pub fence: Option<Fence>,
-    pub promotion: Option<SimPromotion>,
-}
-
-/// A supervisor's pending request to make its component primary with `pc.bootstrap`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct SimPromotion {
-    pub operation_id: Uuid,
-    /// Whether `pc.bootstrap` was issued and Galera has not dropped it.
-    pub in_flight: bool,
 }
 
 /// A primary component that no longer exists, but that a server still reports.
@@ -203,12 +192,8 @@ pub enum SupervisorMutation {
     SkipSaveState,
     /// `grastate.dat` is not corrected before a start.
     SkipWriteGrastate,
-    /// PC recovery keeps the old gcomm UUIDs instead of deriving new ones.
-    ReuseGcommUuids,
     /// The only member with complete data stops without first isolating itself from its joiners.
     SkipIsolateBeforeStop,
-    /// `pc.bootstrap` is issued only once, even if Galera drops it.
-    SkipPromotionRetry,
     /// A server that reports no status counts as being at its start position, even if it has served since.
     TrustStartPosition,
     /// A corrupt `gvwstate.dat` is left in the data directory.
@@ -301,8 +286,6 @@ pub struct SimWorld {
     pub partitions_are_partial: bool,
     /// Whether two events can occur between two probes of a supervisor.
     pub back_to_back_faults: bool,
-    /// Whether joint bootstrap is unavailable, as it is in a cluster with an arbitrator.
-    pub joint_bootstrap_disabled: bool,
     /// Whether Galera detects lost members in a separate, later step.
     pub slow_failure_detection: bool,
     /// Whether an agent can answer a poll with an observation from before the fence.
@@ -311,8 +294,6 @@ pub struct SimWorld {
     pub files_may_corrupt: bool,
     /// The interruption to inject into the action that is being applied.
     pub interruption: Option<EffectInterruption>,
-    /// A forced joint bootstrap whose view has not formed yet: the bootstrap member and the names accepted as missing.
-    pub pending_joint_force: Option<(usize, Vec<String>)>,
     /// Whether the operator bootstrapped or restored a backup. Excluded members may then wait indefinitely.
     pub operator_intervened: bool,
     /// Whether the operator's action may have created a second primary component beside an unreachable one.
@@ -327,8 +308,6 @@ pub struct SimWorld {
     pub decided_on_unfenced_data: bool,
     /// Whether Galera was started with a `grastate.dat` or `gvwstate.dat` that defeats the intended start mode.
     pub wrong_start_files: bool,
-    /// Whether a coordinator waited for a promotion that Galera dropped and the supervisor did not retry.
-    pub promotion_never_retried: bool,
     pub disk_lost: bool,
     pub power_lost: bool,
     /// Whether maintenance mode is on, and persisted, on every member.
@@ -355,16 +334,6 @@ impl SimNode {
 
     pub fn data_position(&self) -> Option<Position> {
         Position::new(self.state_uuid(), self.commits.as_ref()?.len() as u64)
-    }
-
-    /// Returns whether the server was given a synthetic view that has not formed yet.
-    pub fn has_unformed_synthetic_view(&self) -> bool {
-        self.synthetic_view.is_some() && self.saved_view.is_none()
-    }
-
-    /// Returns whether Galera is about to make this member's component primary.
-    pub fn is_being_promoted(&self) -> bool {
-        self.promotion.is_some_and(|promotion| promotion.in_flight)
     }
 
     /// Returns whether the server accepts SQL connections.
@@ -453,7 +422,6 @@ impl SimWorld {
             grastate: SimGrastate::default(),
             saved_view: None,
             gvwstate_corrupt: false,
-            synthetic_view: None,
             gcomm_uuid: Uuid::NIL,
             generated_uuids: 0,
             group: SimGroupMemory::default(),
@@ -467,7 +435,6 @@ impl SimWorld {
             stale_view: None,
             group_name: None,
             fence: None,
-            promotion: None,
         };
         SimWorld {
             mutation: None,
@@ -505,12 +472,10 @@ impl SimWorld {
             galera_may_heal_first: false,
             partitions_are_partial: false,
             back_to_back_faults: false,
-            joint_bootstrap_disabled: false,
             slow_failure_detection: false,
             stale_answers: false,
             files_may_corrupt: false,
             interruption: None,
-            pending_joint_force: None,
             operator_intervened: false,
             operator_caused_split_brain: false,
             unnamed_data_discarded: false,
@@ -518,7 +483,6 @@ impl SimWorld {
             wrong_start_position: false,
             decided_on_unfenced_data: false,
             wrong_start_files: false,
-            promotion_never_retried: false,
             disk_lost: false,
             power_lost: false,
             maintenance_on: false,
@@ -614,10 +578,6 @@ impl SimWorld {
 
     pub fn with_file_corruption(self) -> SimWorld {
         SimWorld { files_may_corrupt: true, ..self }
-    }
-
-    pub fn without_joint_bootstrap(self) -> SimWorld {
-        SimWorld { joint_bootstrap_disabled: true, ..self }
     }
 
     pub fn with_mutation(self, mutation: SupervisorMutation) -> SimWorld {

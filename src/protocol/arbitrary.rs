@@ -8,9 +8,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::fixtures::*;
-use crate::state::{
-    BootstrapIntent, Divergence, JointParticipation, MemberNameAndInstanceId, MemberState, StateIntegrity,
-};
+use crate::state::{BootstrapIntent, Divergence, MemberNameAndInstanceId, MemberState, StateIntegrity};
 use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::{Observation, PeerStatus, PortProbe, SqlProbe, SupervisorPhase};
 use crate::types::position_status::UnknownPositionReason;
@@ -129,14 +127,8 @@ fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observat
                 instance_id: format!("id-{}", members[0]),
             };
             let epoch_id = Uuid::from_u128(u128::from(seed % 6));
-            let epochs = epoch_history(&[(u128::from(seed % 3) + 1, 0)]);
-            observation.member_state.bootstrap.intents = vec![BootstrapIntent {
-                epoch_id,
-                bootstrap_member: member_id,
-                promoted_gcomm_uuid: None,
-                epoch_history: epochs,
-                participation: JointParticipation::None,
-            }];
+            observation.member_state.bootstrap.intents =
+                vec![BootstrapIntent { epoch_id, bootstrap_member: member_id }];
         }),
         18 => observation.with(|observation| {
             let (diverged, inconsistent) = pick(&[(true, false), (false, true), (true, true)], seed);

@@ -22,8 +22,7 @@ module ClusterSpec
   LEDGERS = {}
   # The agent requires every field of a request. `http` adds these, unless the example gives them.
   REQUEST_DEFAULTS = { '/v1/fence' => { is_coordinator: false, is_renewal: false }, '/v1/unfence' => { outcome: nil },
-                       '/v1/stop' => { only_if_non_primary: false }, '/v1/drain-clients' => { successor: nil },
-                       '/v1/maintenance' => { replace_unreadable: false } }.freeze
+                       '/v1/drain-clients' => { successor: nil }, '/v1/maintenance' => { replace_unreadable: false } }.freeze
 
   # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so
   # the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own setup of the lab.
@@ -279,27 +278,8 @@ module ClusterSpec
 
   def open_group_port(instance) = lab.exec(instance, 'nft', 'delete table inet galera')
 
-  # Power-cycles mysql/0 and mysql/1, and heals the partition of the isolated peer once both have started mariadbd. The two
-  # cannot reach each other's Galera port until the block returns true.
-  def power_cycle_with_stale_peer(&condition)
-    lab.power_off(0, 1)
-    lab.power_on(1)
-    close_group_port(1)
-    lab.power_on(0)
-    wait('mariadbd to start on both members') { [0, 1].all? { |i| lab.mariadbd(i) } }
-    lab.heal
-    wait('the isolated peer to try to reconnect', &condition)
-  ensure
-    open_group_port(1)
-  end
-
-  # Returns whether the running mariadbd of mysql/0 has rejected a Galera connection from `peer`. Fails if it has accepted one.
-  def rejected_by_first_member?(peer)
-    run = log(0, 'mariadb/mariadb.err.log').split('Starting MariaDB').last
-    return false unless run.match?(/\A.* as process #{lab.mariadbd(0)}$/)
-    expect(run.lines.grep(/connection established to .*#{Regexp.escape(lab.address(peer))}:/)).to be_empty
-    run.include?("Connection not allowed, IP #{lab.address(peer)} ")
-  end
+  # Returns the members that Galera has found to be ahead of their primary component.
+  def reversed_history = lab.members.select { |i| File.binread(lab.vm(i).vcap('sys', 'log', Lab::LogTail::SERVER)).include?('Reversing history') }
 
   def with_program_wrapper(...) = lab.with_program_wrapper(...)
 
@@ -379,16 +359,16 @@ module ClusterSpec
     modes.call.flat_map { |i, all| all.drop(before[i].size) }
   end
 
-  # Expects a joint bootstrap: each member starts exactly once, from a synthetic gvwstate.dat. The block recovers the cluster and
+  # Expects that each member starts exactly once: one bootstraps, and the others join it. The block recovers the cluster and
   # returns the start modes.
-  def expect_joint_bootstrap
-    expect(yield).to eq(['JointBootstrap'] * lab.members.size)
+  def expect_one_bootstrap
+    expect(yield).to match_array(['Bootstrap'] + ['Join'] * (lab.members.size - 1))
     expect_nothing_lost
   end
 
-  # Crashes all members and removes their saved views. All positions stay known, so a joint bootstrap must follow.
-  def crash_and_bootstrap_jointly
-    expect_joint_bootstrap do
+  # Crashes all members and removes their saved views. All positions stay known, so a bootstrap must follow.
+  def crash_and_bootstrap
+    expect_one_bootstrap do
       crash_all
       remove_saved_views
       yield if block_given?

@@ -69,9 +69,6 @@ All programs:
   incident.save_failed: An incident report could not be saved before a recovery. The recovery continues.
   maintenance.override: An operator allowed this member to start during maintenance mode.
   operation.start: The coordinator told this fenced member to start.
-  promoted: The running member became primary without a restart.
-  promotion.aborted: The supervisor stopped trying to make the running member primary.
-  promotion.refused: Galera refused to make the running member primary. The supervisor retries.
   quorum.lost: The member has no quorum and rejects queries. The log entry lists the peers that are unreachable or stopped.
   recovery.waiting: The member has no quorum and is waiting. The log entry gives the reason. The level is ERROR if an operator must act, WARN if the supervisor cannot prove that a bootstrap is safe, and INFO otherwise.
   request.canceled: A request to the supervisor timed out before it could be handled.
@@ -110,7 +107,6 @@ All programs:
   mariadbd.stopped: "`mariadbd` has stopped."
   mariadbd.stopping: The supervisor signaled `mariadbd` to stop.
   signal.send_failed: A signal could not be sent to `mariadbd`.
-  stop.canceled: A pending stop was canceled because the member became part of a primary component.
 
 Agent:
   data_check.failed: A scheduled data check or a recheck could not run. The agent retries later.

@@ -64,11 +64,7 @@ pub(crate) async fn handle_bootstrap_intent(
 }
 
 pub(crate) async fn handle_stop(State(agent): State<Arc<AgentState>>, body: JsonBody<StopBody>) -> Response {
-    forward_to_supervisor(&agent, body, |b| ControlRequest::Stop {
-        operation_id: b.operation_id,
-        only_if_non_primary: b.only_if_non_primary,
-    })
-    .await
+    forward_to_supervisor(&agent, body, |b| ControlRequest::Stop { operation_id: b.operation_id }).await
 }
 
 pub(crate) async fn handle_departed(

@@ -6,7 +6,7 @@ use std::fmt;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::operator_instruction::OperatorInstruction;
 use protocol::rules::bootstrap::plan::BootstrapWaitReason;
-use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, MemberBlockerOrLoss};
+use protocol::rules::bootstrap::{BootstrapProof, BootstrapRefused, MemberBlockerOrLoss};
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::primary_component::PrimaryComponents;
@@ -234,11 +234,7 @@ impl AutomaticAction {
             }
             AutomaticAction::RecoveryInProgress(action) => action.to_string(),
             AutomaticAction::Bootstrap(proof) => {
-                let method = match proof.method() {
-                    BootstrapMethod::Bootstrap => "bootstrapped",
-                    BootstrapMethod::Promote => "promoted without a restart",
-                };
-                format!("{} is {method}, and the others join it ({proof})", proof.member())
+                format!("{} is bootstrapped, and the others join it ({proof})", proof.member())
             }
             AutomaticAction::Rejoin { needing_operator, joining, excluded } => {
                 let mut text = describe_joins(needing_operator, joining);

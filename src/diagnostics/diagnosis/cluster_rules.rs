@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use galera::wsrep::WsrepLocalState;
 use protocol::rules::primary_component::PrimaryComponents;
 use protocol::rules::switchover::current_writer;
-use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
+use protocol::types::observation::{Observation, PollResult, PortProbe, StartMode, SupervisorPhase};
 use protocol::types::writer::WriterPhase;
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
@@ -213,7 +213,7 @@ fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<ClusterRuleM
     let is_starting = |o: &Observation| {
         let supervisor = o.supervisor.status();
         let in_pc_recovery =
-            supervisor.and_then(|s| s.child.as_ref()).is_some_and(|c| c.start_mode.starts_from_saved_view());
+            supervisor.and_then(|s| s.child.as_ref()).is_some_and(|c| c.start_mode == StartMode::PcRecovery);
         let recovers_position = supervisor.is_some_and(|s| s.phase == SupervisorPhase::RecoveringPosition)
             || o.retries_position_recovery_soon();
         let starts = server_state(o) == ServerState::Starting

@@ -43,7 +43,6 @@ impl fmt::Display for DeferredAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             DeferredAction::Start(start @ StartDecision::PcRecovery { .. }) => write!(f, "run {start}"),
-            DeferredAction::Start(start @ StartDecision::JoinJointBootstrap(_)) => write!(f, "take part in a {start}"),
             DeferredAction::Start(start) => start.fmt(f),
             DeferredAction::Bootstrap(proof) => write!(f, "recover the cluster: {proof}"),
             DeferredAction::Restart(others) => write!(f, "stop mariadbd and re-evaluate: {others}"),

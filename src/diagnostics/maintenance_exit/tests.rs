@@ -124,7 +124,7 @@ fn expired_maintenance_ends_only_if_the_cluster_is_healthy() {
 
 // Covers: H9
 #[test]
-fn exit_plan_reports_that_a_survivor_would_be_promoted() {
+fn exit_plan_reports_that_a_survivor_would_be_bootstrapped() {
     let survivor = non_primary_member(2, 10, 1).with_phase(SupervisorPhase::Serving).with_view_age(60).in_maintenance();
     let peers = [down_member(0, 9), down_member(1, 9), survivor].map(reachable);
     let plan =

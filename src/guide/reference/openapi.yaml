@@ -150,7 +150,7 @@ paths:
       responses: *command_responses
   /v1/start:
     post:
-      summary: Start mariadbd on a fenced member, or promote a running one to Primary
+      summary: Start mariadbd on a fenced member
       requestBody:
         required: true
         content:
@@ -163,12 +163,12 @@ paths:
                 operation_id: *operation_id
                 mode:
                   type: string
-                  enum: [join, bootstrap, promote]
-                  description: "`join` the primary component, `bootstrap` a new one, or `promote` a running non-primary member with pc.bootstrap"
+                  enum: [join, bootstrap]
+                  description: "`join` the primary component, or `bootstrap` a new one"
                 bootstrap:
                   type: object
                   nullable: true
-                  description: "For `bootstrap` and `promote`: the new epoch and the proof that allows it"
+                  description: "For `bootstrap`: the new epoch and the proof that allows it"
                   additionalProperties: false
                   required: [epoch_id, proof, forced, excluded, epochs]
                   properties:
@@ -178,11 +178,6 @@ paths:
                     forced: {type: boolean, description: Whether an operator forced the bootstrap by naming the member}
                     excluded: {type: array, items: {type: string}, description: "The members that the operator excluded, each with the possible data loss"}
                     epochs: {type: array, items: {type: object}, description: "The epoch history that the new epoch continues, as reported by the reachable members"}
-                    joint_bootstrap: &joint_bootstrap
-                      type: object
-                      nullable: true
-                      description: "For a joint bootstrap: the participating members and their gcomm UUIDs"
-                      required: [operation_id, decided_at, view_members]
       responses: *command_responses
   /v1/bootstrap-intent:
     post:
@@ -200,7 +195,7 @@ paths:
                 operation_id: *operation_id
                 intent:
                   type: object
-                  required: [epoch_id, bootstrap_member, promoted_gcomm_uuid, epoch_history, participation]
+                  required: [epoch_id, bootstrap_member]
                   properties:
                     epoch_id: {type: string, format: uuid, description: ID of the new epoch}
                     bootstrap_member:
@@ -210,13 +205,6 @@ paths:
                       properties:
                         name: {type: string}
                         instance_id: {type: string, description: BOSH instance ID}
-                    promoted_gcomm_uuid: {type: string, format: uuid, nullable: true, description: "That member's gcomm UUID, if it is promoted in place"}
-                    epoch_history: {type: array, items: {type: object}, description: "The epoch history, including the new epoch"}
-                    participation:
-                      description: Whether the receiving member may start for a joint bootstrap
-                      oneOf:
-                      - {type: string, enum: [none]}
-                      - {type: object, required: [offered], properties: {offered: *joint_bootstrap}}
       responses: *command_responses
   /v1/stop:
     post:
@@ -228,10 +216,9 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [operation_id, only_if_non_primary]
+              required: [operation_id]
               properties:
                 operation_id: *operation_id
-                only_if_non_primary: {type: boolean, default: false, description: Skip the stop if the member's joint bootstrap has reached Primary in the meantime}
       responses: *command_responses
   /v1/maintenance:
     get:

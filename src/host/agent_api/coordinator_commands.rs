@@ -20,20 +20,15 @@ pub fn send_member_command(
         client.send_durable_command(member, route, body).map(drop)
     }
     match command {
-        MemberCommand::Stop => {
-            post(client, member, routes::STOP, &StopBody { operation_id, only_if_non_primary: false })
-        }
-        MemberCommand::StopIfNonPrimary => {
-            post(client, member, routes::STOP, &StopBody { operation_id, only_if_non_primary: true })
-        }
+        MemberCommand::Stop => post(client, member, routes::STOP, &StopBody { operation_id }),
         MemberCommand::RecordIntent(intent) => post(
             client,
             member,
             routes::BOOTSTRAP_INTENT,
             &BootstrapIntentBody { operation_id, intent: (*intent).clone() },
         ),
-        MemberCommand::Bootstrap(method, request) => {
-            post(client, member, routes::START, &StartBody::bootstrap(operation_id, *method, (*request).clone()))
+        MemberCommand::Bootstrap(request) => {
+            post(client, member, routes::START, &StartBody::bootstrap(operation_id, (*request).clone()))
         }
         MemberCommand::Join => post(client, member, routes::START, &StartBody::join(operation_id)),
     }

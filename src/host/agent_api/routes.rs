@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
-use protocol::rules::bootstrap::BootstrapMethod;
 use protocol::state::BootstrapIntent;
 use protocol::types::fence::{BootstrapRequest, OperationOutcome, RequestedStartMode};
 use protocol::types::maintenance::MaintenanceRecords;
@@ -139,12 +138,8 @@ impl StartBody {
     }
 
     /// Builds a request to bootstrap a new epoch. Such a request is only ever built from a bootstrap proof.
-    pub fn bootstrap(operation_id: Uuid, method: BootstrapMethod, request: BootstrapRequest) -> StartBody {
-        let mode = match method {
-            BootstrapMethod::Bootstrap => RequestedStartMode::Bootstrap,
-            BootstrapMethod::Promote => RequestedStartMode::Promote,
-        };
-        StartBody { operation_id, mode, bootstrap: Some(request) }
+    pub fn bootstrap(operation_id: Uuid, request: BootstrapRequest) -> StartBody {
+        StartBody { operation_id, mode: RequestedStartMode::Bootstrap, bootstrap: Some(request) }
     }
 }
 
@@ -159,8 +154,6 @@ pub struct BootstrapIntentBody {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct StopBody {
     pub operation_id: Uuid,
-    /// Whether to skip the stop if the member's joint bootstrap has reached a primary component.
-    pub only_if_non_primary: bool,
 }
 
 /// Notification that a peer has left the cluster gracefully ([`DEPARTED`]).

@@ -85,20 +85,7 @@ impl DataDir {
             })
         };
         let grastate = parse_file_state(text(grastate::FILE_NAME), |t| Grastate::parse(t).map_err(|g| g.0));
-        let mut view = |name| parse_file_state(text(name), |t| SavedView::parse(t).map_err(|g| g.0));
-        let saved_view = match view(gvwstate::FILE_NAME) {
-            // A synthetic view never had members, so it counts as absent. The exception is a real view that was
-            // rewritten with new member UUIDs, for which the original is reported.
-            FileState::Present(synthetic) if synthetic.is_synthetic() => {
-                match view(gvwstate::ORIGINAL_VIEW_FILE_NAME) {
-                    FileState::Present(original) if original.with_new_member_uuids().is_same_view(&synthetic) => {
-                        FileState::Present(original)
-                    }
-                    _ => FileState::Absent,
-                }
-            }
-            other => other,
-        };
+        let saved_view = parse_file_state(text(gvwstate::FILE_NAME), |t| SavedView::parse(t).map_err(|g| g.0));
         let (initialized, has_user_databases) = match self.list_databases() {
             Ok(found) => {
                 (found.iter().any(|d| d == "mysql"), found.iter().any(|d| !SYSTEM_DATABASES.contains(&d.as_str())))
@@ -330,38 +317,9 @@ impl DataDir {
         write_atomically(&backup_dir.join("gvwstate.dat.saved"), &content, 0o640)
     }
 
-    /// Reads `gvwstate.dat`, so that it can be restored after a shutdown deletes it. Returns `None` if it is missing or
-    /// holds an unused synthetic view.
+    /// Reads `gvwstate.dat`, so that it can be restored after a shutdown deletes it. Returns `None` if it is missing.
     pub fn read_gvwstate_text(&self) -> Result<Option<String>> {
-        let text = read_if_exists(&self.path.join(gvwstate::FILE_NAME)).context("could not read gvwstate.dat")?;
-        Ok(text.filter(|_| !self.has_unused_synthetic_view()))
-    }
-
-    /// Returns whether `gvwstate.dat` still holds a synthetic view that never formed. Once a view forms, Galera
-    /// overwrites the file before doing anything else.
-    pub fn has_unused_synthetic_view(&self) -> bool {
-        self.read_raw_saved_view().is_some_and(|view| view.is_synthetic())
-            && self.inspect().saved_view == FileState::Absent
-    }
-
-    fn read_raw_saved_view(&self) -> Option<SavedView> {
-        let text = read_if_exists(&self.path.join(gvwstate::FILE_NAME)).ok().flatten()?;
-        SavedView::parse(&text).ok()
-    }
-
-    /// Writes `view` to `gvwstate.dat` for PC recovery. With `with_new_uuids`, the members get new UUIDs and the
-    /// original view is saved in a separate file.
-    pub fn write_pc_recovery_view(&self, view: &SavedView, with_new_uuids: bool) -> Result<()> {
-        let wanted = if with_new_uuids { view.with_new_member_uuids() } else { view.clone() };
-        // Do not rewrite an equivalent file. Galera increments this member's UUID in it at each start, and treats a
-        // UUID that was already used as another member's.
-        if self.read_raw_saved_view().is_some_and(|found| found.is_same_view(&wanted)) {
-            return Ok(());
-        }
-        if with_new_uuids {
-            write_atomically(&self.path.join(gvwstate::ORIGINAL_VIEW_FILE_NAME), view.render().as_bytes(), 0o640)?;
-        }
-        self.write_gvwstate_text(&wanted.render())
+        read_if_exists(&self.path.join(gvwstate::FILE_NAME)).context("could not read gvwstate.dat")
     }
 
     /// Atomically replaces `gvwstate.dat` with `text`.
@@ -590,31 +548,6 @@ mod tests {
         ] {
             assert_eq!(data.is_tablespace_missing(table), is_missing, "{table}");
         }
-    }
-
-    // Covers: T2
-    #[test]
-    fn pc_recovery_view_with_new_uuids_reports_original_view() {
-        let (_temp, dir) = temp_datadir();
-        let name = |n: u128| Uuid::from_u128(n << 96 | 7);
-        let members = vec![name(1), name(5)];
-        let view = SavedView { my_uuid: name(1), seq: 9, representative: name(1), members, bootstrap: false };
-        dir.write_gvwstate_text(&view.render()).unwrap();
-        dir.write_pc_recovery_view(&view, true).unwrap();
-        let found = |dir: &DataDir| {
-            (dir.inspect().saved_view, dir.has_unused_synthetic_view(), dir.read_raw_saved_view().unwrap())
-        };
-        assert_eq!(found(&dir), (FileState::Present(view.clone()), false, view.with_new_member_uuids()));
-        // Galera increments the member's UUID at each start.
-        let incremented = SavedView { my_uuid: Uuid::from_u128(2 << 96 | 1 << 48 | 7), ..view.with_new_member_uuids() };
-        dir.write_gvwstate_text(&incremented.render()).unwrap();
-        dir.write_pc_recovery_view(&view, true).unwrap();
-        assert_eq!(found(&dir), (FileState::Present(view.clone()), false, incremented));
-        dir.write_pc_recovery_view(&view, false).unwrap();
-        assert_eq!(found(&dir), (FileState::Present(view.clone()), false, view));
-        // An unrelated synthetic view that never formed.
-        dir.write_gvwstate_text(&SavedView::new_synthetic(name(3), vec![name(3), name(4)]).render()).unwrap();
-        assert_eq!((dir.inspect().saved_view, dir.has_unused_synthetic_view()), (FileState::Absent, true));
     }
 
     // Covers: K17

@@ -33,7 +33,6 @@ use self::datadir::DataDir;
 use crate::config::MemberConfig;
 use crate::files::remove_durably;
 use crate::log;
-use crate::net::dns;
 use crate::processes::child_command::mariadb_command;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
 use crate::sql::admin_port;
@@ -45,7 +44,7 @@ pub(crate) const SCRIPT_SESSION_OPTIONS: [&str; 5] =
 /// Starts the `mariadbd` server in its own process group, so that it can be killed together with its SST scripts and
 /// does not receive terminal signals.
 pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Child> {
-    let StartOptions { mode, position, group_name, donors, allowed_members, datadir_fingerprint: _ } = options;
+    let StartOptions { mode, position, group_name, donors, datadir_fingerprint: _ } = options;
     let mut command = server_command(config)?;
     if let Some(port) = config.mariadb.admin_port {
         command.arg(format!("--init-file={}", admin_port::write_credentials(&config.mariadb, port)?.display()));
@@ -53,9 +52,6 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     if !donors.is_empty() {
         // Without a trailing comma, Galera uses only the listed donors.
         command.arg(format!("--wsrep-sst-donor={}", node_name_of(&donors.join(","))));
-    }
-    if !allowed_members.is_empty() {
-        command.args(allowed_member_arguments(config, allowed_members)?);
     }
     if let Some(group) = group_name {
         command.arg(format!("--wsrep-cluster-name={group}"));
@@ -72,28 +68,6 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
         log::warn("error_log.mark_failed", &[("reason", &format!("{e:#}"))]);
     }
     command.spawn().with_context(|| format!("could not start {}", config.mariadb.program.display()))
-}
-
-/// Returns the arguments that restrict Galera's outgoing and incoming connections to the named members.
-///
-/// MariaDB applies `wsrep_allowlist` only until the storage engines are initialized. It then consults the table
-/// `mysql.wsrep_allowlist`, which only `--wsrep-new-cluster` fills from the option (`sql/wsrep_allowlist_service.cc`,
-/// `wsrep_init_schema`). The restriction therefore ends automatically, and other nodes can then connect.
-fn allowed_member_arguments(config: &MemberConfig, names: &[String]) -> Result<[String; 2]> {
-    let (mut addresses, mut ips) = (Vec::new(), Vec::new());
-    let port = config.mariadb.galera_port;
-    // During a deploy, the coordinator may know a member that this one does not. The view then fails to form.
-    for member in names.iter().filter_map(|name| config.cluster.member(name)) {
-        addresses.push(format!("{}:{}", member.address, port));
-        // The allowlist does not accept host names.
-        ips.push(dns::resolve_blocking(&member.address, port, config.timeouts.agent)?.ip().to_string());
-    }
-    // An empty `gcomm://` address would bootstrap a new cluster.
-    ensure!(!addresses.is_empty(), "none of {} is a configured member", names.join(", "));
-    Ok([
-        format!("--wsrep-cluster-address=gcomm://{}", addresses.join(",")),
-        format!("--wsrep-allowlist={}", ips.join(",")),
-    ])
 }
 
 /// Kills a newly started `mariadbd` and its children. Used if the supervisor cannot monitor the process.
@@ -462,22 +436,6 @@ mod tests {
             fs::create_dir_all(directory).unwrap();
         }
         config
-    }
-
-    #[test]
-    fn allowed_members_limit_the_cluster_address_and_allowlist() {
-        let dir = tempfile::tempdir().unwrap();
-        let mut config = test_config(dir.path(), "");
-        // The resolver expands this short form to 127.0.0.1, so it stands in for a host name without a DNS query.
-        config.cluster.members[0].address = "127.1".into();
-        let arguments = |names: [&str; 2]| allowed_member_arguments(&config, &names.map(str::to_owned));
-        assert_eq!(
-            arguments(["mysql/0", "mysql/1"]).unwrap(),
-            ["--wsrep-cluster-address=gcomm://127.1:4567,10.0.0.5:4567", "--wsrep-allowlist=127.0.0.1,10.0.0.5"],
-            "only the allowlist has resolved addresses"
-        );
-        assert_eq!(arguments(["mysql/1", "mysql/7"]).unwrap()[1], "--wsrep-allowlist=10.0.0.5");
-        assert!(arguments(["mysql/7", "mysql/8"]).is_err(), "an empty address would bootstrap");
     }
 
     // Covers: S3

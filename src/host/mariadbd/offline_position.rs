@@ -3,9 +3,7 @@
 
 use galera::log_markers::{last_bootstrap_position, stored_view_ahead_of_position};
 use galera::position::Position;
-use protocol::rules::position::{
-    self, DataSuspicion, DatadirInspection, LastRunEvidence, has_unrecorded_bootstrap, joint_view_never_formed,
-};
+use protocol::rules::position::{self, DataSuspicion, DatadirInspection, LastRunEvidence, has_unrecorded_bootstrap};
 use protocol::state::MemberState;
 use protocol::types::datadir::DatadirState;
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
@@ -69,15 +67,12 @@ pub fn inspect_datadir_and_recover_position(
     let fingerprint = (suspicion == DataSuspicion::JoinInterrupted).then(|| datadir.fingerprint().ok()).flatten();
     let unrecorded_bootstrap = has_unrecorded_bootstrap(disk, member_state, &evidence)
         .then(|| last_bootstrap_position(&mariadbd::read_error_log_from(config, 0)));
-    let joint_view_unused =
-        joint_view_never_formed(datadir.has_unused_synthetic_view(), &position_status, member_state);
     let tables_without_files = datadir.tables_missing_tablespace().unwrap_or_default();
     DatadirInspection {
         position_status,
         suspicion,
         last_run: evidence,
         unrecorded_bootstrap,
-        joint_view_unused,
         tables_without_files,
         fingerprint,
     }

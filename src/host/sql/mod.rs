@@ -217,12 +217,6 @@ impl SqlProberWithFallbackConnection {
         self.run_query(socket, user, query_sessions)
     }
 
-    /// Makes this server's component primary with `pc.bootstrap`. Galera ignores this in a component that is already
-    /// primary.
-    pub fn promote_to_primary(&self, socket: &Path, user: &str) -> mysql::Result<()> {
-        self.set_provider_option(socket, user, "pc.bootstrap=YES")
-    }
-
     /// Sets a Galera provider option, given as `NAME=VALUE`. The option is in effect when this returns.
     pub fn set_provider_option(&self, socket: &Path, user: &str, option: &str) -> mysql::Result<()> {
         let statement = format!("SET GLOBAL wsrep_provider_options='{option}'");

@@ -34,15 +34,14 @@ use galera::uuid::Uuid;
 
 pub use self::attempt::{
     AttemptOutcome, BootstrapAttempt, BootstrapFailure, BootstrapRetryReason, BootstrapSequence, BootstrappedCluster,
-    FENCE_LEASE, FENCE_RENEWAL_INTERVAL, JoinFailure, JoinStall, JoinTracker, JointBootstrapFailure,
-    StartupProgressTracker, is_synced, is_synced_or_donor,
+    FENCE_LEASE, FENCE_RENEWAL_INTERVAL, JoinFailure, JoinStall, JoinTracker, StartupProgressTracker, is_synced,
+    is_synced_or_donor,
 };
 pub use self::outcome::{CoordinatorEvent, CoordinatorOutcome, RetryCause};
 use self::retry_loop::PollReason;
 pub use self::retry_loop::{MAX_ATTEMPTS, fencing_coordinator};
-use crate::rules::bootstrap::{BootstrapMethod, BootstrapProof, ForcedBootstrap, ForcedBootstrapExpiry};
+use crate::rules::bootstrap::{BootstrapProof, ForcedBootstrap, ForcedBootstrapExpiry};
 use crate::state::BootstrapIntent;
-use crate::supervisor::transitions::EpochStamp;
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::fence::BootstrapRequest;
 use crate::types::observation::PeerStatus;
@@ -100,10 +99,8 @@ pub struct CoordinatorContext<'a> {
     pub now: Duration,
     /// An unused operation ID, under which the next attempt fences the members.
     pub operation_id: Uuid,
-    /// ID and creation time for the epoch that a bootstrap would start.
-    pub epoch_stamp: EpochStamp,
-    /// Unused gcomm UUIDs for the synthetic view of a joint bootstrap, one per configured member.
-    pub gcomm_uuids: &'a [Uuid],
+    /// An unused ID for the epoch that a bootstrap would start.
+    pub epoch_id: Uuid,
 }
 
 /// The coordinator's configurable timeouts. Each is measured from the last observed progress.
@@ -142,11 +139,9 @@ pub enum CoordinatorCommand<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberCommand<'a> {
     Stop,
-    /// Stop `mariadbd` to abort a joint bootstrap, unless it has already reached a primary component.
-    StopIfNonPrimary,
     /// Persist the fact that another member is about to be bootstrapped.
     RecordIntent(&'a BootstrapIntent),
-    Bootstrap(BootstrapMethod, &'a BootstrapRequest),
+    Bootstrap(&'a BootstrapRequest),
     Join,
 }
 
@@ -310,12 +305,8 @@ impl Coordinator {
         {
             self.force_expiry.update_and_get_valid_force(force.clone(), peers);
         }
-        let was_aborting = attempt.joint_abort_reason().is_some();
         attempt
             .on_result(result, &CoordinatorContext { now: context.now.saturating_sub(started_at), ..context.clone() });
-        if let Some(reason) = attempt.joint_abort_reason().filter(|_| !was_aborting) {
-            events.push(CoordinatorEvent::JointBootstrapAborted(reason.clone()));
-        }
         CoordinatorStep::Attempt { attempt, started_at }
     }
 }

@@ -1,6 +1,6 @@
 //! The results of a bootstrap run, and the events that the coordinator reports on the way.
 
-use super::{AttemptOutcome, BootstrapRetryReason, CoordinatorIdentity, JointBootstrapFailure};
+use super::{AttemptOutcome, BootstrapRetryReason, CoordinatorIdentity};
 use crate::rules::bootstrap::{BootstrapProof, BootstrapRefused};
 
 /// The final result of a bootstrap run.
@@ -65,7 +65,6 @@ pub enum CoordinatorEvent {
     WaitingForJoiners(Vec<String>),
     /// The run has found a bootstrap proof, and starts an attempt next.
     AttemptPlanned,
-    JointBootstrapAborted(JointBootstrapFailure),
     /// An attempt failed. The last one is followed by one more poll, because its command may have succeeded with only
     /// the reply lost.
     AttemptFailed {

@@ -187,7 +187,6 @@ impl Coordinator {
 
     pub(super) fn start_attempt(&self, to_fence: &[usize], context: &CoordinatorContext) -> CoordinatorStep {
         let attempt = BootstrapAttempt::new(context.operation_id, self.force.clone(), to_fence);
-        let attempt = if self.failures.is_some() { attempt.without_joint_bootstrap() } else { attempt };
         CoordinatorStep::Attempt { attempt: Box::new(attempt), started_at: context.now }
     }
 

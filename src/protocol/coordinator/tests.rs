@@ -158,18 +158,6 @@ fn last_failed_attempt_is_followed_by_one_poll_and_no_further_attempt() {
 }
 
 #[test]
-fn retry_uses_no_joint_bootstrap() {
-    let mut run = Run::new(ERRAND, None);
-    let first = BootstrapAttempt::new(context_at(&cluster_of_size(3), 0).operation_id, None, &[0, 1, 2]);
-    run.poll(&all_down());
-    assert_eq!(run.coordinator.attempt(), Some(&first));
-    let mut run = Run::new(ERRAND, None);
-    run.fail_attempt();
-    run.poll(&all_down());
-    assert_eq!(run.coordinator.attempt(), Some(&first.without_joint_bootstrap()));
-}
-
-#[test]
 fn automatic_recovery_neither_retries_nor_follows() {
     let other = CoordinatorIdentity { operation_id: OPERATION_ID, owner: "errand".into() };
     for result in [CommandResult::Refused("down".into()), CommandResult::FencedByOther(other)] {
@@ -339,7 +327,7 @@ fn attempt_measures_time_from_its_own_start() {
 }
 
 #[test]
-fn abort_of_a_joint_bootstrap_is_reported_once() {
+fn intent_is_polled_for_until_it_is_persisted() {
     let mut run = run_before_intents();
     let Ok(CoordinatorCommand::Send(_, MemberCommand::RecordIntent(intent))) = run.coordinator.next_command() else {
         panic!("{:?}", run.coordinator)
@@ -348,10 +336,7 @@ fn abort_of_a_joint_bootstrap_is_reported_once() {
     assert_eq!([run.feed(CommandResult::Done), run.feed(CommandResult::Done)], ["Send", "Poll"]);
     assert_eq!((run.coordinator.awaited_members(), run.coordinator.delay_after_poll()), (vec![1, 2], POLL_INTERVAL));
     run.poll(&persisted);
-    run.feed(CommandResult::Refused("lost".into()));
-    assert!(matches!(run.events[..], [CoordinatorEvent::JointBootstrapAborted(_)]));
-    run.feed(CommandResult::Done);
-    assert_eq!(run.events, []);
+    assert!(matches!(run.coordinator.next_command(), Ok(CoordinatorCommand::Send(0, MemberCommand::Bootstrap(_)))));
 }
 
 #[test]

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | Unaffected | Polling, diagnosis, journal, health checks; a running `mariadbd` and its adoption; BOSH stop, drain |
 //! | Only on the operator's request | Starting a named member, sending it commands, bootstrapping a named member |
-//! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, promotion, aborting a start |
+//! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, aborting a start |
 //!
 //! [`gate`] holds a supervisor's override and cooldown.
 
@@ -35,7 +35,7 @@ pub enum MaintenanceGatedAction {
     Start,
     /// Stop a `mariadbd` whose startup cannot succeed, in order to choose a start mode again.
     AbortStart,
-    /// Accept a coordinator's command to fence, stop, start or promote the member.
+    /// Accept a coordinator's command to fence, stop or start the member.
     AcceptCommand,
     /// Coordinate a bootstrap, which fences all reachable members and starts a new epoch.
     Bootstrap,

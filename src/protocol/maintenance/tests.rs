@@ -182,7 +182,7 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
 
 // Covers: H1
 #[test]
-fn non_primary_member_is_not_promoted_during_maintenance() {
+fn non_primary_member_is_not_bootstrapped_during_maintenance() {
     let alone = || non_primary_member(2, 9, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
     let others = || vec![reachable(down_member(0, 9)), reachable(down_member(1, 9))];
     let found = |own: Observation| {

@@ -16,7 +16,7 @@
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`start_decision`]: the start decision, which combines the join, PC recovery and bootstrap rules.
-//! - [`joint_bootstrap`], [`force_advice`], [`primary_origin`]: joint, forced and manual bootstraps.
+//! - [`force_advice`], [`primary_origin`]: forced and manual bootstraps.
 //! - [`restore`]: whether the cluster may be restored from a backup, and the epoch that this starts.
 //! - [`donor_selection`]: which members can donate a state transfer.
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
@@ -41,7 +41,6 @@ pub mod force_advice;
 pub mod full_disks;
 pub mod health;
 pub mod join;
-pub mod joint_bootstrap;
 pub mod leave;
 pub mod leave_with_unreadable_config;
 pub mod pc_recovery;

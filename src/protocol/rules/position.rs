@@ -61,22 +61,10 @@ pub struct DatadirInspection {
     /// A manual bootstrap of this member that no epoch records, if there was one. The inner value is the bootstrap
     /// position, if the error log shows it.
     pub unrecorded_bootstrap: Option<Option<Position>>,
-    /// True if the synthetic view of a joint bootstrap is still on disk and that start never formed a primary
-    /// component.
-    pub joint_view_unused: bool,
     /// Tables that have no data file of their own.
     pub tables_without_files: Vec<String>,
     /// Fingerprint of the data files after recovery; `None` unless the data is intact after an interrupted join.
     pub fingerprint: Option<DatadirFingerprint>,
-}
-
-/// Returns true if a joint bootstrap never formed a primary component on this member.
-///
-/// `view_offered` means that the synthetic `gvwstate.dat` is still on disk. A power loss can also undo Galera's
-/// replacement of that file, so the seqno must still equal the start of the pending epoch, if there is one.
-pub fn joint_view_never_formed(view_offered: bool, status: &PositionStatus, member_state: &MemberState) -> bool {
-    let seqno = status.upper_bound().map(Position::seqno);
-    view_offered && member_state.pending_epoch().is_none_or(|pending_epoch| seqno == Some(pending_epoch.start_seqno))
 }
 
 /// The result of examining a stopped member's files, before running `--wsrep-recover`.

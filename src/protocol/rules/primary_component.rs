@@ -8,7 +8,6 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use crate::format::format_names;
-use crate::state::BootstrapIntent;
 use crate::types::epoch::{EpochHistory, merge_epoch_histories};
 use crate::types::observation::{Observation, PeerStatus};
 
@@ -49,28 +48,6 @@ pub struct PrimaryComponent {
 }
 
 impl PrimaryComponent {
-    /// Returns the component that an announced bootstrap will create, as of its first view. Returns `None` if the
-    /// bootstrap creates a new state UUID, which no existing data shares.
-    pub fn from_bootstrap_intent(intent: &BootstrapIntent) -> Option<PrimaryComponent> {
-        let epoch = intent.epoch_history.latest().filter(|i| !i.state_uuid.is_nil())?;
-        Some(PrimaryComponent {
-            members: vec![intent.bootstrap_member.name.clone()],
-            synced_members: vec![intent.bootstrap_member.name.clone()],
-            has_donor: true,
-            data_member_count: 1,
-            arbitrator_count: 0,
-            state_uuid: Some(epoch.state_uuid),
-            max_seqno: epoch.start_seqno,
-            has_lagging_member: false,
-            fully_applied_seqno: Some(epoch.start_seqno),
-            epochs: intent.epoch_history.clone(),
-            forked_members: Vec::new(),
-            is_view_changing: false,
-            unrecorded_member: None,
-            awaits_first_epoch: false,
-        })
-    }
-
     /// Returns true if a member joining at `position` would get no certification index but might need one.
     ///
     /// A joiner at exactly the group's seqno needs no IST, and only an IST transfers the index (`reset_index_if_needed`
@@ -159,12 +136,6 @@ pub fn find_primary_components<'a>(observations: impl IntoIterator<Item = &'a Ob
         1 => primaries.pop().map_or(PrimaryComponents::None, PrimaryComponents::One),
         _ => PrimaryComponents::Split(primaries),
     }
-}
-
-/// Returns those of `observations` that are in one component with `member`, whether primary or not.
-pub fn component_of<'a>(member: &Observation, observations: &[&'a Observation]) -> Vec<&'a Observation> {
-    let has_member = |component: &Vec<&Observation>| component.iter().any(|o| o.member.name == member.member.name);
-    group_by_component(observations.iter().copied()).into_iter().find(has_member).unwrap_or_default()
 }
 
 /// Groups members whose `wsrep_incoming_addresses` overlap. Skips members without wsrep status.

@@ -13,22 +13,20 @@
 //! 1. **Several primary components are reachable:** wait for an operator to resolve the split brain.
 //! 2. **One is reachable:** join it if the join rule allows, and otherwise retry or refuse. Wait if the component is
 //!    not ready for a joiner, for example because it has no Synced member or is about to lose quorum.
-//! 3. **The operation that fenced this member has released it for a joint bootstrap:** take part, if the join rule
-//!    allows.
-//! 4. **The members of the saved view are back and agree:** start PC recovery.
-//! 5. **No member has data, and this is BOSH's bootstrap instance:** bootstrap a new cluster.
-//! 6. **A proof names this member:** coordinate a bootstrap, unless `auto_recovery` is `errand` or the member has no
+//! 3. **All nodes are stopped, and the members of the saved view agree:** start PC recovery.
+//! 4. **No member has data, and this is BOSH's bootstrap instance:** bootstrap a new cluster.
+//! 5. **A proof names this member:** coordinate a bootstrap, unless `auto_recovery` is `errand` or the member has no
 //!    epoch history.
-//! 7. Otherwise wait.
+//! 6. Otherwise wait.
 //!
 //! In maintenance mode, every decision except a join refusal becomes a wait that reports what would have happened.
-//! [`decide_without_primary`] applies case 6 to a server that is running without quorum.
+//! [`decide_without_primary`] applies case 5 to a server that is running without quorum.
 //!
 //! # Why it is safe
 //!
 //! Cases 1 and 2 never fall through, so a member that sees a primary component does not create another, even if it
-//! cannot join. Among the remaining cases PC recovery precedes a bootstrap because it makes no choice between members'
-//! data. A proof names exactly one member, so members that see the same facts agree on the coordinator. Case 6 does not
+//! cannot join. Among the remaining cases PC recovery precedes a bootstrap because it starts all members at
+//! once. A proof names exactly one member, so members that see the same facts agree on the coordinator. Case 5 does not
 //! itself start `mariadbd`: the coordinator first fences the reachable members and proves the bootstrap again on fresh
 //! observations. A fenced member may only wait or join ([`StartDecision::is_allowed_by_fence`]), so it cannot
 //! invalidate that proof.
@@ -44,7 +42,7 @@ use super::donor_selection::{BlockedDonors, DonorSelection, select_donors, serie
 use super::full_disks::find_donors_blocked_by_full_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
-use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
+use super::primary_component::{PrimaryComponents, QuorumAtRisk, find_primary_components};
 use super::repair::{RepairSourceUnusable, check_repair_source};
 use crate::format::format_names;
 use crate::maintenance::{
@@ -52,7 +50,6 @@ use crate::maintenance::{
     maintenance_block_reason,
 };
 use crate::shell_commands::errand_command;
-use crate::state::BootstrapIntent;
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::epoch::EpochHistory;
@@ -71,13 +68,9 @@ pub enum StartDecision {
         /// This member's position; `None` if it has no data or the position is not known exactly.
         position: Option<Position>,
     },
-    /// Take part in the joint bootstrap announced by the operation that fenced this member.
-    JoinJointBootstrap(Box<BootstrapIntent>),
     /// Start from the saved view (`gvwstate.dat`), together with the listed members.
     PcRecovery {
         members: Vec<String>,
-        /// True if the members of the view get new gcomm UUIDs.
-        use_new_uuids: bool,
     },
     /// Bootstrap a new cluster, because no member has data.
     FirstDeploy(BootstrapProof),
@@ -99,7 +92,7 @@ impl StartDecision {
     /// Returns true if a member may act on this decision. A fenced member may only wait or join; it bootstraps only on
     /// an explicit request from the coordinator.
     pub fn is_allowed_by_fence(&self, fenced: bool) -> bool {
-        !fenced || self.is_noop() || matches!(self, StartDecision::Join { .. } | StartDecision::JoinJointBootstrap(_))
+        !fenced || self.is_noop() || matches!(self, StartDecision::Join { .. })
     }
 }
 
@@ -107,10 +100,7 @@ impl fmt::Display for StartDecision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             StartDecision::Join { reason, members, .. } => write!(f, "join {}: {reason}", format_names(members)),
-            StartDecision::JoinJointBootstrap(intent) => {
-                write!(f, "joint bootstrap with {}", intent.bootstrap_member.name)
-            }
-            StartDecision::PcRecovery { members, .. } => {
+            StartDecision::PcRecovery { members } => {
                 write!(f, "PC recovery: {} are back with the same saved view", format_names(members))
             }
             StartDecision::FirstDeploy(proof) | StartDecision::Coordinate(proof) => write!(f, "bootstrap: {proof}"),
@@ -392,13 +382,10 @@ fn decide_start_ignoring_maintenance(
         }
         PrimaryComponents::None => {}
     }
-    if let Some(intent) = joint_bootstrap_to_join(own) {
-        return StartDecision::JoinJointBootstrap(Box::new(intent.clone()));
-    }
-    // Without a primary component, prefer PC recovery: it is cheapest and makes no choice between members' data.
-    let pc_recovery = check_pc_recovery(own, others);
-    if let PcRecoveryDecision::Ready { members, use_new_uuids } = pc_recovery {
-        return StartDecision::PcRecovery { members, use_new_uuids };
+    // Without a primary component, prefer PC recovery: it is cheapest.
+    let pc_recovery = check_pc_recovery(cluster, own, others);
+    if let PcRecoveryDecision::Ready { members } = pc_recovery {
+        return StartDecision::PcRecovery { members };
     }
     // If no member has data, BOSH's bootstrap instance creates the cluster.
     let first_deploy_refusal = match prove_first_deploy(me, own, others) {
@@ -428,27 +415,6 @@ fn decide_start_ignoring_maintenance(
         }
         NonPrimaryDecision::Wait(wait) => StartDecision::Wait(wait),
     }
-}
-
-/// Returns the joint bootstrap announced by the operation that fenced this member, if the fence allows a start and the
-/// member can take part.
-fn joint_bootstrap_to_join(own: &Observation) -> Option<&BootstrapIntent> {
-    let operation_id = own.supervisor.status()?.fence.as_ref().filter(|fence| fence.start_allowed)?.operation_id;
-    let is_for_operation =
-        |a: &&BootstrapIntent| a.participation.offer().is_some_and(|joint| joint.operation_id == operation_id);
-    let intent = own.member_state.bootstrap.intents.iter().find(is_for_operation)?;
-    can_join_joint_bootstrap(own, intent).then_some(intent)
-}
-
-/// Returns true if the member can take part in a joint bootstrap: it has data and an exact position, and the join rule
-/// allows it to join the announced epoch.
-///
-/// The member may be behind, because Galera adopts the most advanced participant's position. If that participant is
-/// lost before it has donated, the others form no primary component ("Failed to establish quorum",
-/// `gcs/src/gcs_state_msg.cpp`).
-pub fn can_join_joint_bootstrap(own: &Observation, intent: &BootstrapIntent) -> bool {
-    let Some(primary) = PrimaryComponent::from_bootstrap_intent(intent) else { return false };
-    matches!(check_join(&own.position_status, &own.member_state, &primary), Ok(JoinAllowed::Behind { .. }))
 }
 
 /// The automatic action for a member that is not in a primary component.

@@ -1,12 +1,10 @@
 //! The part of the member state that tracks bootstraps: this member's own, and those announced for other members.
 
-use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 use super::MemberNameAndInstanceId;
-use crate::types::epoch::{Epoch, EpochHistory};
-use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
+use crate::types::epoch::Epoch;
 
 /// The bootstraps that have been announced or started, and whose outcome is not in the epoch history yet. Reset at
 /// Synced.
@@ -21,10 +19,10 @@ pub struct BootstrapState {
     pub intents: Vec<BootstrapIntent>,
 }
 
-/// The progress of the supervisor's attempt to form a primary component by bootstrap, promotion or PC recovery.
+/// The progress of the supervisor's attempt to form a primary component by bootstrap or PC recovery.
 ///
 /// ```text
-/// Idle -> EpochPrepared -> EpochStarted -> AwaitingSynced -> Idle    bootstrap, promotion
+/// Idle -> EpochPrepared -> EpochStarted -> AwaitingSynced -> Idle    bootstrap
 /// Idle ----------------------------------> AwaitingSynced -> Idle    PC recovery, first deploy
 /// ```
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -65,8 +63,8 @@ impl BootstrapProgress {
         }
     }
 
-    /// Returns whether the supervisor has told Galera to form a component. Galera flags a recovered or promoted view
-    /// like a manual `pc.bootstrap`, and only this tells them apart.
+    /// Returns whether the supervisor has told Galera to form a component. Galera flags a recovered view like
+    /// a manual `pc.bootstrap`, and only this tells them apart.
     pub fn is_started(&self) -> bool {
         matches!(self, BootstrapProgress::EpochStarted(_) | BootstrapProgress::AwaitingSynced)
     }
@@ -85,55 +83,4 @@ impl BootstrapProgress {
 pub struct BootstrapIntent {
     pub epoch_id: Uuid,
     pub bootstrap_member: MemberNameAndInstanceId,
-    /// The `wsrep_gcomm_uuid` of the member to bootstrap, if it is running and will be promoted in place along with its
-    /// component.
-    pub promoted_gcomm_uuid: Option<Uuid>,
-    /// The cluster's epoch history, including the announced epoch.
-    pub epoch_history: EpochHistory,
-    pub participation: JointParticipation,
-}
-
-/// This member's role in the bootstrap that a stored [`BootstrapIntent`] announces.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum JointParticipation {
-    /// The member joins in the normal way once the primary component exists.
-    None,
-    /// The member may start for this joint bootstrap, once.
-    Offered(JointBootstrap),
-    /// The member has started `mariadbd` for the joint bootstrap. The view is empty if the epoch starts by promotion.
-    Started { view_members: Vec<JointViewMember> },
-}
-
-impl JointParticipation {
-    /// Returns the joint bootstrap that the member may still start for.
-    pub fn offer(&self) -> Option<&JointBootstrap> {
-        match self {
-            JointParticipation::Offered(joint) => Some(joint),
-            JointParticipation::None | JointParticipation::Started { .. } => None,
-        }
-    }
-
-    /// Returns the members of the joint bootstrap's synthetic view, or `None` if there is no joint bootstrap.
-    pub fn view_members(&self) -> Option<&[JointViewMember]> {
-        match self {
-            JointParticipation::None => None,
-            JointParticipation::Offered(JointBootstrap { view_members, .. })
-            | JointParticipation::Started { view_members } => Some(view_members),
-        }
-    }
-}
-
-impl BootstrapIntent {
-    /// Returns whether the local `mariadbd` was started for this intent's joint bootstrap.
-    pub(super) fn was_started_locally(&self) -> bool {
-        matches!(self.participation, JointParticipation::Started { .. })
-    }
-
-    /// Returns whether every member of `view` is a participant of this intent's joint bootstrap. The bootstrapped
-    /// member itself may have left already; an unrelated component would contain other gcomm UUIDs.
-    pub(super) fn includes_all_view_members(&self, view: &SavedView) -> bool {
-        let participants = self.participation.view_members().unwrap_or_default();
-        view.members.iter().all(|uuid| participants.iter().any(|joint| joint.gcomm_uuid.is_same_member(*uuid)))
-    }
 }

@@ -29,7 +29,7 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-pub use self::bootstrap::{BootstrapIntent, BootstrapProgress, BootstrapState, JointParticipation, PendingEpoch};
+pub use self::bootstrap::{BootstrapIntent, BootstrapProgress, BootstrapState, PendingEpoch};
 pub use self::data::{DataState, DatadirIdentity, Divergence, UnsyncedSst};
 pub use self::join::{DatadirFingerprint, JoinState, PendingJoin};
 pub use self::membership::{AppliedBeforeViewCheckpoint, KnownMember, LastViewState, PeerRecords};

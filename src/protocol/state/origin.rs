@@ -16,7 +16,7 @@ use galera::gvwstate::{SavedView, ViewId};
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-use super::{BootstrapIntent, MemberStateFields};
+use super::MemberStateFields;
 use crate::types::server_process::{ProcessId, ServerProcess};
 
 /// The last process, view and group connection that the epoch history accounts for.
@@ -71,7 +71,7 @@ impl MemberStateFields {
         let is_joined_view = view.is_none_or(|v| v.members.len() > 1 || v.seq > 1);
         match view.map_or(self.origin.unrecorded_bootstrap_view.is_some(), |v| self.stems_from_unrecorded_bootstrap(v))
         {
-            true => started_by_supervisor && view.is_none_or(|v| self.is_own_bootstrap_or_pc_recovery(v)),
+            true => started_by_supervisor && view.is_none_or(|v| self.is_own_pc_recovery(v)),
             false => {
                 same_connection
                     || matches_last_view
@@ -82,47 +82,23 @@ impl MemberStateFields {
     }
 
     /// Returns whether `view`, or a view before it, was made primary by a `pc.bootstrap` that has no epoch yet. That
-    /// includes the supervisor's own promotion or PC recovery until its view is recorded.
+    /// includes the supervisor's own PC recovery until its view is recorded.
     pub fn stems_from_unrecorded_bootstrap(&self, view: &SavedView) -> bool {
         self.is_unrecorded_pc_bootstrap(view) || self.origin.unrecorded_bootstrap_view.is_some()
     }
 
-    /// Returns whether `view` results from a bootstrap, promotion or PC recovery that this supervisor started.
+    /// Returns whether `view` results from a PC recovery that this supervisor started.
     ///
     /// Galera flags a recovered view in the same way as a `pc.bootstrap`. PC recovery only accounts for a view with the
     /// same members as the last one, so a concurrent manual promotion is still detected.
-    pub(super) fn is_own_bootstrap_or_pc_recovery(&self, view: &SavedView) -> bool {
-        let contains_all = |view: &SavedView, other: &SavedView| other.members.iter().all(|m| view.contains_member(*m));
-        let same_members = |last: &SavedView| contains_all(view, last) && contains_all(last, view);
+    pub(super) fn is_own_pc_recovery(&self, view: &SavedView) -> bool {
+        let has_same_members = |last: &SavedView| {
+            last.members.len() == view.members.len() && last.members.iter().all(|m| view.contains_member(*m))
+        };
         // After a manual promotion, the last primary view is the promoted view, so equal members prove nothing.
-        let pc_recovered = self.origin.unrecorded_bootstrap_view.is_none()
-            && self
-                .last_view
-                .view
-                .as_ref()
-                .is_some_and(|last| same_members(last) || same_members(&last.with_new_member_uuids()));
-        self.bootstrap.progress.is_started() && (self.pending_epoch().is_some() || pc_recovered)
-    }
-
-    /// Returns the announced bootstrap that produced `view`, if any. This identifies the epoch even if the bootstrapped
-    /// member leaves before it can be polled.
-    ///
-    /// A promotion matches if the promoted member is in the view, and this member was either promoted with it or
-    /// started to join it. A joint bootstrap matches if the view contains only its participants.
-    pub(super) fn find_intent_for_view(&self, view: &SavedView) -> Option<&BootstrapIntent> {
-        // Until the new process runs, `gvwstate.dat` may hold the previous view, which also contains the promoted
-        // member.
-        let started_for =
-            |intent: &BootstrapIntent| intent.was_started_locally() && self.origin.started_process.is_some();
-        let promoted = |intent: &BootstrapIntent| {
-            (view.bootstrap || started_for(intent))
-                && intent.promoted_gcomm_uuid.is_some_and(|uuid| view.contains_member(uuid))
-        };
-        let matches_view = |intent: &&BootstrapIntent| {
-            (promoted(intent) || intent.includes_all_view_members(view))
-                && intent.epoch_history.extends(&self.epoch_history)
-        };
-        self.bootstrap.intents.iter().find(matches_view)
+        self.bootstrap.progress.is_started()
+            && self.origin.unrecorded_bootstrap_view.is_none()
+            && self.last_view.view.as_ref().is_some_and(has_same_members)
     }
 
     /// Returns whether `view` itself was made primary with `pc.bootstrap` and is not the last recorded view.
@@ -134,7 +110,7 @@ impl MemberStateFields {
     /// it, or recorded it earlier.
     pub fn knows_origin_of_saved_view(&self, view: &SavedView) -> bool {
         if self.stems_from_unrecorded_bootstrap(view) {
-            return self.is_own_bootstrap_or_pc_recovery(view);
+            return self.is_own_pc_recovery(view);
         }
         let joined = self.join.pending.is_some() && view.members.len() > 1;
         // Until a first connection is recorded, only the last view has this member's gcomm UUID.

@@ -5,10 +5,8 @@ use galera::table_test::check_all_rows;
 use super::*;
 use crate::compatibility::Exact;
 use crate::fixtures::{
-    self, OPERATION_ID, epoch_history, gcomm_uuid, known_members, member, position_at, restore_record, running,
-    state_with_epochs,
+    self, epoch_history, gcomm_uuid, known_members, member, position_at, restore_record, running, state_with_epochs,
 };
-use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 use crate::types::server_process::ProcessId;
 
 #[test]
@@ -57,10 +55,7 @@ fn torn_sst_marker_is_cleared_only_when_operator_accepts_it() {
     };
     let next = || epoch_history(&[(1, 0)]).latest().cloned().unwrap();
     check_all_rows(
-        [
-            (true, None, "forced by an operator"),
-            (false, Some(UnsyncedSst::PossiblyTorn), "proven bootstrap or promotion"),
-        ],
+        [(true, None, "forced by an operator"), (false, Some(UnsyncedSst::PossiblyTorn), "proven bootstrap")],
         |(torn_data_accepted, sst, case)| {
             let mut state = torn();
             state.set_pending_epoch(next(), EpochHistory::default(), torn_data_accepted);
@@ -184,44 +179,9 @@ fn member_ids(members: &[u32]) -> Vec<MemberNameAndInstanceId> {
     members.iter().map(|n| MemberNameAndInstanceId { name: member(*n).name, instance_id: member(*n).id }).collect()
 }
 
-/// An intent for `mysql/1` to bootstrap epoch 2 jointly with `mysql/0`.
-fn joint_bootstrap_intent() -> BootstrapIntent {
-    let participants = [0, 1].map(|n| JointViewMember { member: member(n).name, gcomm_uuid: gcomm_uuid(n) }).to_vec();
-    let (joint, bootstrap_member) = (
-        JointParticipation::Offered(JointBootstrap {
-            operation_id: OPERATION_ID,
-            decided_at: String::new(),
-            view_members: participants,
-        }),
-        member_ids(&[1]).remove(0),
-    );
-    BootstrapIntent {
-        epoch_id: Uuid::from_u128(2),
-        bootstrap_member,
-        promoted_gcomm_uuid: None,
-        epoch_history: epoch_history(&[(1, 0), (2, 7)]),
-        participation: joint,
-    }
-}
-
-/// An intent to promote the running `mysql/1`, creating epoch 2.
-fn promotion_intent() -> BootstrapIntent {
-    let joint = JointParticipation::Offered(JointBootstrap {
-        operation_id: OPERATION_ID,
-        decided_at: String::new(),
-        view_members: Vec::new(),
-    });
-    BootstrapIntent { promoted_gcomm_uuid: Some(gcomm_uuid(1)), participation: joint, ..joint_bootstrap_intent() }
-}
-
-fn start_for_promotion(state: &mut MemberState) {
-    state.record_upcoming_joint_start(&promotion_intent());
-    state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
-}
-
-fn receive_intent_while_running(state: &mut MemberState) {
-    state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
-    state.record_bootstrap_intent(promotion_intent());
+/// An intent for `mysql/1` to bootstrap the given epoch.
+fn bootstrap_intent(epoch: u128) -> BootstrapIntent {
+    BootstrapIntent { epoch_id: Uuid::from_u128(epoch), bootstrap_member: member_ids(&[1]).remove(0) }
 }
 
 /// Records Synced at seqno 9, with the given reachable members, view members and configured members.
@@ -325,66 +285,19 @@ fn clean_shutdown_never_lowers_durable_position() {
 }
 
 #[test]
-fn joined_view_is_recorded_only_after_a_join_or_bootstrap_intent() {
-    let rows: [(StateChange, _, _, _, _); 11] = [
-        (set_pending_join, saved_view(7, &[0, 1]), true, 1, "entered by a join"),
-        (set_pending_join, saved_view(7, &[0]), false, 1, "alone in the view"),
-        (set_pending_join, promoted_view(&[0, 1]), false, 1, "manual promotion"),
-        (|_| (), saved_view(7, &[0, 1]), false, 1, "no pending join"),
-        (
-            |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()),
-            saved_view(1, &[0, 1]),
-            true,
-            2,
-            "joint bootstrap",
-        ),
-        (
-            |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()),
-            saved_view(2, &[0]),
-            true,
-            2,
-            "the bootstrapped member has left",
-        ),
-        (
-            |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()),
-            saved_view(2, &[0, 2]),
-            false,
-            1,
-            "an unrelated component",
-        ),
-        (start_for_promotion, saved_view(8, &[0, 1]), true, 2, "joined after the promotion"),
-        (
-            |m| m.record_upcoming_joint_start(&promotion_intent()),
-            saved_view(6, &[0, 1]),
-            false,
-            1,
-            "not started yet, so the view is the old one",
-        ),
-        (start_for_promotion, saved_view(8, &[0, 2]), false, 1, "the view lacks the promoted member"),
-        (
-            receive_intent_while_running,
-            saved_view(8, &[0, 1]),
-            false,
-            1,
-            "not started for the intent, merged by Galera",
-        ),
+fn joined_view_is_recorded_only_after_a_join() {
+    let rows: [(StateChange, _, _, _); 5] = [
+        (set_pending_join, saved_view(7, &[0, 1]), true, "entered by a join"),
+        (set_pending_join, saved_view(7, &[0]), false, "alone in the view"),
+        (set_pending_join, promoted_view(&[0, 1]), false, "manual promotion"),
+        (|_| (), saved_view(7, &[0, 1]), false, "no pending join"),
+        (|m| m.record_bootstrap_intent(bootstrap_intent(2)), saved_view(8, &[0, 1]), false, "an intent is not a join"),
     ];
-    check_all_rows(rows, |(before, view, known, epoch, case)| {
+    check_all_rows(rows, |(before, view, known, case)| {
         let mut state = state_after(before);
         state.record_joined_view(&view);
-        assert_eq!(
-            (state.origin.recorded_gcomm_uuid.is_some(), state.data.epoch_id),
-            (known, Some(Uuid::from_u128(epoch))),
-            "{case}"
-        );
+        assert_eq!(state.origin.recorded_gcomm_uuid.is_some(), known, "{case}");
     });
-}
-
-#[test]
-fn joint_bootstrap_operation_is_single_use() {
-    let state = state_after(|m| m.record_upcoming_joint_start(&joint_bootstrap_intent()));
-    assert!(state.bootstrap.intents[0].was_started_locally());
-    assert_eq!(state.bootstrap.intents[0].participation.offer(), None);
 }
 
 /// Returns the JSON pointer of each object in `value`, paired with each of its keys.
@@ -407,7 +320,7 @@ fn missing_or_unknown_field_is_an_error() {
     let state = state_after(|m| {
         sync_with_members(m, &[0, 1], &[0, 1], &[0, 1]);
         set_pending_join(m);
-        m.record_bootstrap_intent(joint_bootstrap_intent());
+        m.record_bootstrap_intent(bootstrap_intent(2));
         let mut epoch = epoch_history(&[(2, 9)]).latest().cloned().unwrap();
         epoch.restore = Some(restore_record("monday", &[position_at(9)]));
         m.set_pending_epoch(epoch, epoch_history(&[(1, 0)]), false);
@@ -515,7 +428,7 @@ fn member_that_leaves_before_being_recorded_is_flagged() {
 #[test]
 fn cluster_facts_survive_abandon_and_rebuild() {
     let (epoch_history, bootstrap_intents, last_known_members) =
-        (epoch_history(&[(1, 0)]), vec![joint_bootstrap_intent()], known_members(&[0, 1]));
+        (epoch_history(&[(1, 0)]), vec![bootstrap_intent(2)], known_members(&[0, 1]));
     let cluster_fields = MemberStateFields::default().with(|s| {
         s.epoch_history = epoch_history;
         s.bootstrap.intents = bootstrap_intents;
@@ -555,16 +468,12 @@ fn only_the_repair_source_of_a_join_survives_abandoning_the_data() {
 }
 
 #[test]
-fn flagged_view_is_explained_only_by_the_supervisors_own_bootstrap_or_pc_recovery() {
+fn flagged_view_is_explained_only_by_the_supervisors_own_pc_recovery() {
     let recovering = |m: &mut MemberState| m.record_upcoming_server_start(true);
-    let promoting = |m: &mut MemberState| {
-        m.bootstrap.progress = BootstrapProgress::EpochStarted(fixtures::pending_epoch(&m.epoch_history))
-    };
-    let rows: [(StateChange, &[u32], bool, &str); 5] = [
+    let rows: [(StateChange, &[u32], bool, &str); 4] = [
         (recovering, &[0, 1], true, "PC recovery of the last view"),
         (recovering, &[0], false, "a part of the last view was promoted manually"),
         (recovering, &[0, 1, 2], false, "another view was promoted manually"),
-        (promoting, &[0], true, "promotion by the supervisor"),
         (|_| (), &[0, 1], false, "the supervisor started nothing"),
     ];
     check_all_rows(rows, |(before, members, known, case)| {
@@ -586,7 +495,7 @@ fn last_view_explains_the_same_connection_until_one_is_recorded() {
 
 #[test]
 fn newer_intent_for_a_member_replaces_the_older_one() {
-    let mut state = state_after(|m| m.record_bootstrap_intent(joint_bootstrap_intent()));
-    state.record_bootstrap_intent(promotion_intent());
-    assert_eq!(state.bootstrap.intents, [promotion_intent()]);
+    let mut state = state_after(|m| m.record_bootstrap_intent(bootstrap_intent(2)));
+    state.record_bootstrap_intent(bootstrap_intent(3));
+    assert_eq!(state.bootstrap.intents, [bootstrap_intent(3)]);
 }

@@ -7,8 +7,8 @@ use galera::uuid::Uuid;
 
 use super::{
     BootstrapIntent, BootstrapProgress, BootstrapState, CleanShutdown, DataState, DatadirFingerprint, Divergence,
-    JoinState, JointParticipation, KnownMember, LastViewState, MemberState, MemberStateFields, PeerRecords,
-    PendingEpoch, PendingJoin, StateIntegrity, SyncedMemberSnapshot, UnsyncedSst,
+    JoinState, KnownMember, LastViewState, MemberState, MemberStateFields, PeerRecords, PendingEpoch, PendingJoin,
+    StateIntegrity, SyncedMemberSnapshot, UnsyncedSst,
 };
 use crate::types::cluster_topology::Member;
 use crate::types::epoch::{Epoch, EpochHistory};
@@ -31,28 +31,6 @@ impl MemberState {
         self.0.bootstrap.progress.set_started(forms_component);
         self.0.origin.started_process = None;
         self.0.join.pending.iter_mut().for_each(|join| join.is_ist = false);
-        // Earlier intents do not apply to the new process. A recovered view has the same members, and would otherwise
-        // be mistaken for the announced promotion or joint bootstrap.
-        self.0
-            .bootstrap
-            .intents
-            .iter_mut()
-            .for_each(|intent| (intent.promoted_gcomm_uuid, intent.participation) = (None, JointParticipation::None));
-    }
-
-    /// Records that the supervisor is about to start `mariadbd` as a participant in the joint bootstrap of `intent`.
-    /// The epoch is adopted later, when a matching view appears.
-    pub fn record_upcoming_joint_start(&mut self, intent: &BootstrapIntent) {
-        self.record_upcoming_server_start(false);
-        // The offer is used up. If this start fails, the member joins normally instead.
-        let participation = match intent.participation.view_members() {
-            Some(members) => JointParticipation::Started { view_members: members.to_vec() },
-            None => JointParticipation::None,
-        };
-        self.record_bootstrap_intent(BootstrapIntent { participation, ..intent.clone() });
-        if let Some(join) = &mut self.0.join.pending {
-            join.target_epoch_id = Some(intent.epoch_id);
-        }
     }
 
     /// Records the `mariadbd` process that the supervisor has just started.
@@ -67,12 +45,6 @@ impl MemberState {
     pub fn set_pending_epoch(&mut self, epoch: Epoch, epoch_history: EpochHistory, torn_data_accepted: bool) {
         self.0.bootstrap.progress = BootstrapProgress::EpochPrepared(PendingEpoch { epoch, torn_data_accepted });
         self.0.epoch_history = epoch_history;
-    }
-
-    /// Records that the supervisor is about to set `pc.bootstrap`. From then on the pending epoch may become primary at
-    /// any time.
-    pub fn mark_promotion_requested(&mut self) {
-        self.0.bootstrap.progress.set_started(true);
     }
 
     /// Updates the pending join's fingerprint after position recovery, which modifies files, found that the interrupted
@@ -90,28 +62,6 @@ impl MemberState {
         // earlier epoch, or has it in its own history.
         self.0.bootstrap.intents.retain(|existing| existing.bootstrap_member != intent.bootstrap_member);
         self.0.bootstrap.intents.push(intent);
-    }
-
-    /// Drops the pending epoch and this member's participation after a joint bootstrap whose view never formed.
-    pub fn abandon_joint_bootstrap(&mut self) {
-        self.clear_pending_epoch();
-        self.clear_joint_bootstrap_membership();
-    }
-
-    /// Forgets the joint bootstraps that this member was started for. `gvwstate.dat` may still hold its gcomm UUID from
-    /// the synthetic view, and a manual bootstrap under that UUID must not be mistaken for the announced epoch.
-    pub fn clear_joint_bootstrap_membership(&mut self) {
-        self.0
-            .bootstrap
-            .intents
-            .iter_mut()
-            .filter(|intent| intent.was_started_locally())
-            .for_each(|intent| intent.participation = JointParticipation::None);
-    }
-
-    /// Drops the pending epoch, if any, and ends the current bootstrap or PC recovery attempt.
-    pub fn clear_pending_epoch(&mut self) {
-        self.0.bootstrap.progress = BootstrapProgress::Idle;
     }
 
     /// Appends an epoch for a manual bootstrap that was discovered only after its `mariadbd` (`pid`) had exited.
@@ -142,8 +92,7 @@ impl MemberState {
         }
     }
 
-    /// Commits or drops the pending epoch after `mariadbd` has exited or a promotion has ended. Also ends a PC recovery
-    /// attempt.
+    /// Commits or drops the pending epoch after `mariadbd` has exited. Also ends a PC recovery attempt.
     ///
     /// If the bootstrap was started, the epoch is committed, because the member may have been primary between two
     /// probes. Otherwise it is dropped.
@@ -155,7 +104,7 @@ impl MemberState {
         if self.bootstrap.progress.is_started() {
             self.commit_pending_epoch();
         }
-        self.clear_pending_epoch();
+        self.0.bootstrap.progress = BootstrapProgress::Idle;
     }
 
     /// Moves the pending epoch into the epoch history, because the member is or may have been primary in it.
@@ -239,9 +188,7 @@ impl MemberState {
     /// Records that a joining member has entered `view`. The view then counts as reached by a checked join, even if the
     /// other members disappear before this one is Synced.
     pub fn record_joined_view(&mut self, view: &SavedView) {
-        if self.find_intent_for_view(view).is_some() {
-            self.record_primary_view(view.clone());
-        } else if self.0.join.pending.is_some() && view.members.len() > 1 && !view.bootstrap {
+        if self.0.join.pending.is_some() && view.members.len() > 1 && !view.bootstrap {
             self.0.origin.recorded_gcomm_uuid = Some(view.my_uuid);
         }
     }
@@ -267,17 +214,10 @@ impl MemberState {
 
     /// Records that the member is or was in the primary view `view`, and has not left it gracefully.
     ///
-    /// If the view results from an announced bootstrap, the member adopts that epoch. If it results from a
-    /// `pc.bootstrap` that nothing accounts for, it is saved as `unrecorded_bootstrap_view`.
+    /// A view that results from a manual `pc.bootstrap` is saved as `unrecorded_bootstrap_view`.
     pub fn record_primary_view(&mut self, view: SavedView) {
-        if self.is_unrecorded_pc_bootstrap(&view) || !view.bootstrap && self.find_intent_for_view(&view).is_some() {
-            let matching_intent = self.find_intent_for_view(&view).cloned();
-            let origin_known = self.is_own_bootstrap_or_pc_recovery(&view) || matching_intent.is_some();
-            if let Some(intent) = matching_intent {
-                (self.0.epoch_history, self.0.data.epoch_id) = (intent.epoch_history, Some(intent.epoch_id));
-                self.0.origin.recorded_gcomm_uuid = Some(view.my_uuid);
-            }
-            match origin_known {
+        if self.is_unrecorded_pc_bootstrap(&view) {
+            match self.is_own_pc_recovery(&view) {
                 true => self.0.origin.recorded_view = Some(view.id()),
                 false => self.0.origin.unrecorded_bootstrap_view = Some(view.id()),
             }

@@ -100,7 +100,7 @@ impl fmt::Display for ServerActivity {
             ServerActivity::Starting(StartMode::Bootstrap) => {
                 f.write_str("mariadbd was started to bootstrap a new epoch and does not accept SQL yet")
             }
-            ServerActivity::Starting(StartMode::PcRecovery | StartMode::JointBootstrap) => {
+            ServerActivity::Starting(StartMode::PcRecovery) => {
                 f.write_str("mariadbd was started and is waiting for the other members of its primary view")
             }
             ServerActivity::Starting(StartMode::Adopted) => {

@@ -51,10 +51,6 @@ impl AutoBootstrapAttempts {
         repeat_count == 0
     }
 
-    pub(super) fn last_attempt_failed(&self) -> bool {
-        self.last_failure.is_some()
-    }
-
     /// Forgets the last failure. Called when the member is Synced, which ends the outage.
     pub(super) fn clear_failure(&mut self) {
         self.last_failure = None;
@@ -73,8 +69,7 @@ impl Supervisor {
         // Keep the configuration order: every coordinator must fence the members in the same order.
         let is_reachable = |m: &&Member| m.name == self.settings.local_member.name || reachable.contains(&m.name);
         let members = self.settings.cluster.members.iter().filter(is_reachable).cloned().collect();
-        let is_retry = self.auto_bootstrap_attempts.last_attempt_failed();
-        self.commands.push(SupervisorCommand::RunCoordinator { members, is_retry });
+        self.commands.push(SupervisorCommand::RunCoordinator { members });
     }
 
     pub(super) fn on_auto_bootstrap_finished(&mut self, result: &AutoBootstrapResult) {

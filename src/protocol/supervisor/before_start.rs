@@ -11,7 +11,7 @@ use super::activity_text::SupervisorActivity;
 use super::backoff::{LOCAL_FAILURE_RETRY_DELAY, position_recovery_backoff};
 use super::command::{AfterEffects, PlannedStart, SupervisorCommand};
 use super::decision_log::summarize_decision;
-use super::event::{PollSnapshot, PositionRecoveryResult, QuarantineError, UnsupervisedServer};
+use super::event::{PollSnapshot, PositionRecoveryResult, QuarantineError};
 use super::task_timer::RecurringTaskTimer;
 use super::transitions::ServerStartInputs;
 use super::{FAST_POLL_INTERVAL, POLL_INTERVAL, Supervisor, SupervisorStage};
@@ -83,12 +83,6 @@ impl StartWait {
 }
 
 impl Supervisor {
-    pub(super) fn on_server_found(&mut self, server: UnsupervisedServer) {
-        let is_bootstrap = server.process.has_new_cluster_flag;
-        let effects = if is_bootstrap { self.transitions().on_bootstrap_server_adopted() } else { Vec::new() };
-        self.apply(effects, AfterEffects::AdoptServer(server));
-    }
-
     /// Continues the supervisor's start, or a peer poll, after checking that no `mariadbd` runs. Repeats the position
     /// recovery if `grastate.dat` was changed externally, so that a stale position is never published.
     pub(super) fn on_no_server_found(&mut self, grastate: &FileState<Grastate>) {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use galera::wsrep::WsrepStatus;
 
-use super::event::{PrimaryOriginFindings, ServerExitStatus, UnsupervisedServer};
+use super::event::{PrimaryOriginFindings, ServerExitStatus};
 use super::running::post_sync::PostSyncResult;
 use super::transitions::Effect;
 use super::transitions::stop::RemainingComponent;
@@ -49,7 +49,6 @@ pub enum SupervisorCommand {
     /// Runs the coordinator, which fences `members` in this order. Reports `AutoBootstrapFinished`.
     RunCoordinator {
         members: Vec<Member>,
-        is_retry: bool,
     },
     /// Starts the operator's hooks for a failed bootstrap.
     RunFailureHooks {
@@ -88,8 +87,6 @@ pub enum SupervisorCommand {
     /// Estimates the size of the SST that this member is sending. Reports `DonationMeasured`.
     MeasureDonation,
     KillDonorScripts,
-    /// Sets `pc.bootstrap` to make the member's component primary. Reports `PcBootstrapReturned`.
-    SetPcBootstrap,
     /// Polls all members to determine how the component became primary. Reports `OriginResolved`, or
     /// `PostSyncFinished` with an error.
     ResolveOrigin(Box<WsrepStatus>),
@@ -143,7 +140,6 @@ impl From<LogEvent> for SupervisorCommand {
 pub enum AfterInspection {
     AnswerRequest(Box<ControlRequest>),
     SaveView,
-    EndPromotion,
     RecordOrigin(Box<PrimaryOriginFindings>),
     LetJoinerLeave,
     PrepareStopSignal,
@@ -156,7 +152,6 @@ pub enum AfterInspection {
 pub enum AfterEffects {
     // After a failure, the step is skipped and the transition is retried later.
     RetryOnFailure,
-    AdoptServer(UnsupervisedServer),
     PublishPosition(Box<PositionStatus>),
     PrepareEmptyDatadir,
     ClearPcRecoveryBaseline,
@@ -171,7 +166,6 @@ pub enum AfterEffects {
 
     // A failure is only logged, because a full disk must not delay these steps. The next start infers the state.
     LogFailure,
-    FinishPromotionIfCommitted,
     SendStopSignal {
         remaining_component: RemainingComponent,
         preserve_gvwstate: bool,

@@ -1,7 +1,7 @@
 //! Hands a transition's effects to the executor, and updates the supervisor with those that succeeded.
 //!
-//! The supervisor acts on a change only once it is on disk. For example, a promotion begins when [`Effect::Promote`] is
-//! reported as applied, which implies that the fence and the pending epoch before it were saved.
+//! The supervisor acts on a change only once it is on disk. For example, a bootstrap begins when
+//! [`Effect::StartServer`] is reported as applied, which implies that the fence and the pending epoch were saved.
 
 use super::activity_text::SupervisorActivity;
 use super::command::{AfterEffects, SupervisorCommand};
@@ -9,7 +9,6 @@ use super::event::EffectsOutcome;
 use super::running::post_sync::PostSyncResult;
 use super::transitions::{Effect, Transitions};
 use super::{Supervisor, SupervisorStage};
-use crate::exit_codes::ProgramExit;
 use crate::log_event::LogEvent;
 use crate::state::MemberState;
 use crate::types::control::ControlReply;
@@ -84,7 +83,6 @@ impl Supervisor {
             // A shutdown stops the server anyway, and keeps its own client drain and timeout.
             Effect::StopServer(_) if self.is_shutting_down => {}
             Effect::StopServer(reason) => self.begin_stop(reason, self.settings.stop_timeout),
-            Effect::Promote(operation_id) => self.begin_promotion(operation_id),
             Effect::Reevaluate => self.enter_waiting_stage(&SupervisorActivity::PollingPeersForRequestedJoin),
             Effect::CoordinateBootstrap(proof, reachable) => self.start_auto_bootstrap(&proof, &reachable),
             Effect::SaveOperationOutcome(_)
@@ -93,8 +91,6 @@ impl Supervisor {
             | Effect::ResetStateUuid
             | Effect::SetSafeToBootstrap
             | Effect::MoveGvwstate
-            | Effect::WriteJointView(_)
-            | Effect::WritePcRecoveryView { .. }
             | Effect::CopyStateIntoDatadir
             | Effect::InstallBackup
             | Effect::Log(_) => {}
@@ -104,7 +100,6 @@ impl Supervisor {
     fn continue_after_effects(&mut self, next: AfterEffects) {
         match next {
             AfterEffects::RetryOnFailure | AfterEffects::LogFailure | AfterEffects::FinishSstFsync => {}
-            AfterEffects::AdoptServer(server) => self.adopt_server(&server),
             AfterEffects::PublishPosition(status) => self.publish_position(*status),
             AfterEffects::PrepareEmptyDatadir => self.forget_position_and_prepare_datadir(),
             AfterEffects::ClearPcRecoveryBaseline => self.clear_pc_recovery_baseline(),
@@ -112,7 +107,6 @@ impl Supervisor {
             AfterEffects::Reply(reply) => self.reply(reply),
             AfterEffects::ConfirmFence => self.confirm_fence(),
             AfterEffects::ConfirmAbandon(message) => self.confirm_abandon(&message),
-            AfterEffects::FinishPromotionIfCommitted => self.finish_promotion_if_committed(),
             AfterEffects::SendStopSignal { remaining_component, preserve_gvwstate, is_server_alive } => {
                 self.send_stop_signal(remaining_component, preserve_gvwstate, is_server_alive);
             }
@@ -123,13 +117,7 @@ impl Supervisor {
     fn on_effect_failed(&mut self, reason: String, next: AfterEffects, was_data_moved: bool) {
         let save_failed = LogEvent::error("state.save_failed", &[("reason", &reason)]);
         match next {
-            // A new supervisor would retry with a position recovery, although the server runs. Let monit retry instead.
-            AfterEffects::AdoptServer(_) if matches!(self.stage, SupervisorStage::Preparing) => {
-                self.on_step_failed(reason);
-                self.commands.push(SupervisorCommand::Exit(ProgramExit::Failed));
-            }
             AfterEffects::RetryOnFailure
-            | AfterEffects::AdoptServer(_)
             | AfterEffects::PublishPosition(_)
             | AfterEffects::PrepareEmptyDatadir
             | AfterEffects::ClearPcRecoveryBaseline => self.on_step_failed(reason),
@@ -142,7 +130,6 @@ impl Supervisor {
             AfterEffects::ConfirmAbandon(_) if !was_data_moved => self.refuse_failed_request(&reason),
             AfterEffects::ConfirmAbandon(_)
             | AfterEffects::LogFailure
-            | AfterEffects::FinishPromotionIfCommitted
             | AfterEffects::SendStopSignal { .. }
             | AfterEffects::FinishStop { .. } => {
                 self.log(save_failed);

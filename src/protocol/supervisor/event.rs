@@ -70,23 +70,14 @@ pub enum SupervisorEvent {
 pub enum ServerEvent {
     SqlProbed(SqlProbe, Option<Box<WsrepStatus>>),
     Sampled(Box<ServerSample>),
-    DonationMeasured {
-        bytes: u64,
-    },
-    /// The statement that sets `pc.bootstrap` returned. `Ok` does not mean that it took effect; only a later probe
-    /// shows that.
-    PcBootstrapReturned(Result<(), String>),
+    DonationMeasured { bytes: u64 },
     OriginResolved(Box<PrimaryOriginFindings>),
     PostSyncFinished(PostSyncResult),
     ClientsDrained,
     FinalProbeProgressed(FinalProbeStep),
     FinalProbeFinished(SqlProbe, Option<Box<WsrepStatus>>),
-    JoinerScriptsKilled {
-        count: usize,
-    },
-    IoRead {
-        bytes: u64,
-    },
+    JoinerScriptsKilled { count: usize },
+    IoRead { bytes: u64 },
     Exited(ServerExitStatus),
 }
 
@@ -115,8 +106,6 @@ pub struct LocalSnapshot {
     /// Current time in UTC, in RFC 3339 format.
     pub taken_at: String,
     pub disk: DatadirState,
-    /// Whether `gvwstate.dat` still holds the synthetic view of a joint bootstrap, which has therefore not formed.
-    pub has_unused_synthetic_view: bool,
     /// State UUID of the restored backup that is staged next to the data directory, if there is one.
     pub staged_state_uuid: Option<Uuid>,
     /// The end of MariaDB's error log, without client text. Omits earlier runs while a `mariadbd` is supervised.

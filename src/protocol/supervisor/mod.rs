@@ -23,7 +23,7 @@
 //! | Module | Handles |
 //! |---|---|
 //! | `before_start` | `Preparing`, `RecoveringPosition` and `Waiting`, up to the start decision |
-//! | [`running`] | `Running`: probes, watchdogs, promotion and the steps after Synced |
+//! | [`running`] | `Running`: probes, watchdogs and the steps after Synced |
 //! | [`stopping`] | The steps before the stop signal, `Stopping` and `Exiting` |
 //! | `requests`, `data_requests` | Requests on the control socket |
 //! | `auto_bootstrap`, `sst_fsync`, `maintenance` | Work that is not tied to one stage |
@@ -201,7 +201,7 @@ impl Supervisor {
                 (self.member_state, self.previous_member_state) = (stored.current, stored.previous);
             }
             SupervisorEvent::MaintenanceLoaded(records) => self.update_maintenance_gate(&records, &[]),
-            SupervisorEvent::ServerFound(server) => self.on_server_found(server),
+            SupervisorEvent::ServerFound(server) => self.adopt_server(&server),
             SupervisorEvent::NoServerFound { grastate } => self.on_no_server_found(&grastate),
             SupervisorEvent::DatadirPrepared(result) => self.on_datadir_prepared(result),
             SupervisorEvent::PositionRecovered(result) => self.on_position_recovered(result),
@@ -248,7 +248,6 @@ impl Supervisor {
             ServerEvent::SqlProbed(probe, wsrep) => self.on_sql_probe(&probe, wsrep.map(|w| *w)),
             ServerEvent::Sampled(sample) => self.on_server_sampled(*sample),
             ServerEvent::DonationMeasured { bytes } => self.on_donation_measured(bytes),
-            ServerEvent::PcBootstrapReturned(result) => self.on_pc_bootstrap_returned(result),
             ServerEvent::OriginResolved(findings) => self.on_origin_resolved(findings),
             ServerEvent::PostSyncFinished(result) => self.on_post_sync_result(result),
             ServerEvent::ClientsDrained => self.on_clients_drained(),
@@ -264,7 +263,6 @@ impl Supervisor {
         match next {
             AfterInspection::AnswerRequest(request) => self.answer_request(*request, local),
             AfterInspection::SaveView => self.save_view(local),
-            AfterInspection::EndPromotion => self.end_promotion(local),
             AfterInspection::RecordOrigin(findings) => self.record_origin(*findings, local),
             AfterInspection::LetJoinerLeave => self.let_joiner_leave(local),
             AfterInspection::PrepareStopSignal => self.prepare_stop_signal(local),

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use galera::uuid::Uuid;
-use galera::wsrep::WsrepStatus;
 use serde_json::json;
 
 use super::command::{AfterEffects, AfterInspection, SupervisorCommand};
@@ -14,7 +13,6 @@ use super::{Supervisor, SupervisorStage};
 use crate::log_event::LogEvent;
 use crate::types::control::{ControlReply, ControlRequest};
 use crate::types::fence::{self, BootstrapRequest, Fence, FenceRefused, OperationOutcome, RequestedStartMode};
-use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
 /// Upper limit for the timeout in a shutdown request, so that adding it to an `Instant` cannot overflow.
 const MAX_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
@@ -62,9 +60,7 @@ impl Supervisor {
                 let effects = self.transitions().on_bootstrap_intent(operation_id, &intent);
                 effects.and_then(|effects| reply_after(effects, ControlReply::done("recorded")))
             }
-            ControlRequest::Stop { operation_id, only_if_non_primary } => {
-                self.plan_stop(operation_id, only_if_non_primary, local)
-            }
+            ControlRequest::Stop { operation_id } => self.plan_stop(operation_id, local),
             ControlRequest::OverrideMaintenance { requested_by, reason, duration_secs } => {
                 reply_after(Vec::new(), self.grant_maintenance_override(&requested_by, &reason, duration_secs))
             }
@@ -155,8 +151,7 @@ impl Supervisor {
         request: Option<&BootstrapRequest>,
         local: &LocalSnapshot,
     ) -> RequestPlan {
-        let (position_status, inputs) = (self.current_position_status(), self.start_inputs(&local.disk, None));
-        let context = self.request_context(operation_id, &position_status, local);
+        let (context, inputs) = (self.request_context(operation_id, local), self.start_inputs(&local.disk, None));
         let mut effects =
             self.transitions().on_start_request(&context, mode, request, &inputs, local.taken_at.clone())?;
         if effects.is_empty() {
@@ -170,16 +165,14 @@ impl Supervisor {
         effects.insert(0, Effect::Log(event));
         let message = match mode {
             RequestedStartMode::Join => "joining",
-            RequestedStartMode::Promote => "promoting",
             RequestedStartMode::Bootstrap => "bootstrapping",
         };
         reply_after(effects, ControlReply::in_progress(message))
     }
 
-    fn plan_stop(&self, operation_id: Uuid, only_if_non_primary: bool, local: &LocalSnapshot) -> RequestPlan {
-        let position_status = self.current_position_status();
-        let context = self.request_context(operation_id, &position_status, local);
-        reply_after(self.transitions().on_stop_request(&context, only_if_non_primary)?, self.stop_reply())
+    fn plan_stop(&self, operation_id: Uuid, local: &LocalSnapshot) -> RequestPlan {
+        let context = self.request_context(operation_id, local);
+        reply_after(self.transitions().on_stop_request(&context)?, self.stop_reply())
     }
 
     fn stop_reply(&self) -> ControlReply {
@@ -207,33 +200,13 @@ impl Supervisor {
         reply_after(effects, ControlReply::done("recorded"))
     }
 
-    fn request_context<'a>(
-        &self,
-        operation_id: Uuid,
-        position_status: &'a PositionStatus,
-        local: &LocalSnapshot,
-    ) -> RequestContext<'a> {
-        let server = self.running_server();
+    fn request_context(&self, operation_id: Uuid, local: &LocalSnapshot) -> RequestContext<'_> {
         RequestContext {
             operation_id,
             phase: self.phase(),
-            server_running: server.is_some(),
-            is_non_primary: server.is_some_and(|server| server.non_primary_wsrep().is_some()),
-            position_status,
-            awaiting_joint_view: server.is_some_and(|server| server.is_awaiting_joint_view(local)),
+            server_running: self.running_server().is_some(),
+            position_status: &self.recovered.position_status,
             blocking_maintenance: self.maintenance_blocking_requests(local),
-        }
-    }
-
-    /// Returns this member's position: from the last SQL probe if `mariadbd` runs, otherwise from position recovery.
-    fn current_position_status(&self) -> PositionStatus {
-        let Some(server) = self.running_server() else { return self.recovered.position_status.clone() };
-        match server.last_wsrep().and_then(WsrepStatus::position) {
-            Some(position) => PositionStatus::Known { position, source: PositionSource::LiveSql },
-            None => PositionStatus::unknown(
-                UnknownPositionReason::NoPosition,
-                UnknownPositionDetail::ServerReportsNoPosition,
-            ),
         }
     }
 }

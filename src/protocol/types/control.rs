@@ -35,12 +35,7 @@ pub enum ControlRequest {
     /// Persists that another member is about to bootstrap in this operation.
     RecordBootstrapIntent { operation_id: Uuid, intent: BootstrapIntent },
     /// Stops `mariadbd` and keeps the member fenced.
-    Stop {
-        operation_id: Uuid,
-        /// If set, the stop is skipped if the member's joint bootstrap has reached a primary component.
-        #[serde(default)]
-        only_if_non_primary: bool,
-    },
+    Stop { operation_id: Uuid },
     /// Lets the member start, or accept coordinator commands, despite maintenance mode. Sent on an operator's request.
     OverrideMaintenance {
         requested_by: String,

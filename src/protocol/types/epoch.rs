@@ -5,7 +5,7 @@
 //! returns, Galera takes it for a member that is merely behind, sends it an IST from 104 and reports it Synced. The
 //! data then differs permanently.
 //!
-//! Each bootstrap or promotion therefore creates an [`Epoch`] with the seqno at which it started. PC recovery does not,
+//! Each bootstrap therefore creates an [`Epoch`] with the seqno at which it started. PC recovery does not,
 //! because it re-forms the same component. Every member keeps the [`EpochHistory`], and the ID of the epoch that its
 //! own data belongs to, in its [member state](crate::state).
 //!

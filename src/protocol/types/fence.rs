@@ -19,7 +19,6 @@ use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 use super::epoch::{EpochHistory, ExcludedMember};
-use super::joint_bootstrap_plan::JointBootstrap;
 
 /// The longest lifetime that can be requested for a fence.
 pub const MAX_FENCE_SECS: u64 = 3600;
@@ -38,8 +37,8 @@ pub struct Fence {
     pub reason: String,
     /// Lifetime of the fence, counted from the last grant or renewal. In a status, the time remaining.
     pub ttl_secs: u64,
-    /// Whether this operation has already bootstrapped or promoted the member. Set by [`authorize_start_under_fence`],
-    /// and kept on renewal. Reset only if a joint bootstrap is known never to have formed its view.
+    /// Whether this operation has already bootstrapped the member. Set by [`authorize_start_under_fence`], and kept on
+    /// renewal.
     pub bootstrap_consumed: bool,
     /// Whether the owner has allowed the member to start, to bootstrap or to join. A stop request from the owner clears
     /// it.
@@ -152,12 +151,9 @@ pub enum RequestedStartMode {
     Join,
     /// Start the stopped `mariadbd` to bootstrap a new epoch.
     Bootstrap,
-    /// Create a new epoch by setting `pc.bootstrap` on the running, non-primary `mariadbd`.
-    Promote,
 }
 
-/// The coordinator's parameters for bootstrapping or promoting a member: the new epoch's ID, its start position and the
-/// proof.
+/// The coordinator's parameters for bootstrapping a member: the new epoch's ID, its start position and the proof.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct BootstrapRequest {
     pub epoch_id: Uuid,
@@ -173,8 +169,6 @@ pub struct BootstrapRequest {
     pub excluded: Vec<ExcludedMember>,
     /// The epoch history that the new epoch extends, merged from the reachable members.
     pub epochs: EpochHistory,
-    /// The participants of the joint bootstrap, if other members start together with the bootstrapped one.
-    pub joint_bootstrap: Option<JointBootstrap>,
 }
 
 /// Returns the fence updated for a requested start, or an error if the operation does not own the fence or has already
@@ -186,10 +180,8 @@ pub fn authorize_start_under_fence(
 ) -> Result<Fence, FenceRefused> {
     let existing = current.filter(|fence| fence.operation_id == operation_id).ok_or(FenceRefused::NotFenced)?;
     match start {
-        RequestedStartMode::Bootstrap | RequestedStartMode::Promote if existing.bootstrap_consumed => {
-            Err(FenceRefused::AlreadyBootstrapped)
-        }
-        RequestedStartMode::Bootstrap | RequestedStartMode::Promote => {
+        RequestedStartMode::Bootstrap if existing.bootstrap_consumed => Err(FenceRefused::AlreadyBootstrapped),
+        RequestedStartMode::Bootstrap => {
             Ok(Fence { bootstrap_consumed: true, start_allowed: true, ..existing.clone() })
         }
         RequestedStartMode::Join => Ok(Fence { start_allowed: true, ..existing.clone() }),
@@ -242,12 +234,10 @@ mod tests {
         let used =
             authorize_start_under_fence(Some(&granted), granted.operation_id, RequestedStartMode::Bootstrap).unwrap();
         let renewed = grant_fence(Some(&used), fence(1)).unwrap();
-        for mode in [RequestedStartMode::Bootstrap, RequestedStartMode::Promote] {
-            assert_eq!(
-                authorize_start_under_fence(Some(&renewed), granted.operation_id, mode),
-                Err(FenceRefused::AlreadyBootstrapped)
-            );
-        }
+        assert_eq!(
+            authorize_start_under_fence(Some(&renewed), granted.operation_id, RequestedStartMode::Bootstrap),
+            Err(FenceRefused::AlreadyBootstrapped)
+        );
         assert!(
             authorize_start_under_fence(Some(&renewed), granted.operation_id, RequestedStartMode::Join).is_ok(),
             "a join can be retried"
@@ -269,11 +259,7 @@ mod tests {
     fn requester_cannot_set_consumed_flags() {
         let claims = Fence { bootstrap_consumed: true, start_allowed: true, ..fence(1) };
         assert_eq!(grant_fence(None, claims), Ok(fence(1)));
-        let rows = [
-            (RequestedStartMode::Join, false),
-            (RequestedStartMode::Bootstrap, true),
-            (RequestedStartMode::Promote, true),
-        ];
+        let rows = [(RequestedStartMode::Join, false), (RequestedStartMode::Bootstrap, true)];
         check_all_rows(rows, |(start, bootstrap_consumed)| {
             let used = authorize_start_under_fence(Some(&fence(1)), fence(1).operation_id, start).unwrap();
             assert_eq!(

@@ -1,6 +1,6 @@
 //! Data types shared by the rules, the supervisor, the coordinator and the agent API.
 //!
-//! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`], [`writer`].
+//! - Protocol concepts: [`epoch`], [`fence`], [`maintenance`], [`writer`].
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`server_process`],
@@ -18,7 +18,6 @@ pub mod datadir;
 pub mod disk_usage;
 pub mod epoch;
 pub mod fence;
-pub mod joint_bootstrap_plan;
 pub mod journal_stats;
 pub mod last_known_good;
 pub mod maintenance;

@@ -9,7 +9,6 @@ use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
 use host::agent_api::coordinator_commands::send_member_command;
 use host::agent_api::routes::{self, MaintenanceOverrideBody, ReplicationCheckBody, ReplicationCheckResponse};
-use host::log;
 use host::random::random_uuid;
 use protocol::coordinator::{
     AttemptOutcome, BootstrapAttempt, CommandResult, Coordinator, CoordinatorCommand, CoordinatorContext,
@@ -17,8 +16,6 @@ use protocol::coordinator::{
     PollTargets,
 };
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::bootstrap::BootstrapMethod;
-use protocol::supervisor::transitions::EpochStamp;
 use protocol::types::cluster_topology::Member;
 
 use super::CoordinatorRuntime;
@@ -30,24 +27,22 @@ use super::progress::STEP_COUNT;
 const WRITE_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const WRITE_CHECK_RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// The random operation ID, epoch ID and gcomm UUIDs for one bootstrap attempt.
+/// The random operation ID and epoch ID for one bootstrap attempt.
 struct AttemptIds {
     operation_id: Uuid,
     epoch_id: Uuid,
-    gcomm_uuids: Vec<Uuid>,
 }
 
 impl AttemptIds {
-    fn generate(member_count: usize) -> Result<AttemptIds> {
-        let gcomm_uuids = (0..member_count).map(|_| Ok(random_uuid()?.without_incarnation())).collect::<Result<_>>()?;
-        Ok(AttemptIds { operation_id: random_uuid()?, epoch_id: random_uuid()?, gcomm_uuids })
+    fn generate() -> Result<AttemptIds> {
+        Ok(AttemptIds { operation_id: random_uuid()?, epoch_id: random_uuid()? })
     }
 }
 
 impl CoordinatorRuntime {
     /// Runs `coordinator` until it has finished. Fails only if no random IDs can be generated.
     pub(super) fn run(&mut self, coordinator: &mut Coordinator) -> Result<CoordinatorOutcome> {
-        let (started_at, mut ids) = (Instant::now(), AttemptIds::generate(self.cluster.members.len())?);
+        let (started_at, mut ids) = (Instant::now(), AttemptIds::generate()?);
         loop {
             let command = match coordinator.next_command() {
                 Ok(command) => command,
@@ -62,7 +57,7 @@ impl CoordinatorRuntime {
                 (CoordinatorCommand::RenewFences | CoordinatorCommand::Send(..), CommandResult::Refused(reason)) => {
                     self.progress.report(reason)
                 }
-                (CoordinatorCommand::Unfence(_), _) => ids = AttemptIds::generate(self.cluster.members.len())?,
+                (CoordinatorCommand::Unfence(_), _) => ids = AttemptIds::generate()?,
                 _ => {}
             }
             let has_polled = matches!(command, CoordinatorCommand::Poll(_));
@@ -71,8 +66,7 @@ impl CoordinatorRuntime {
                 timeouts: self.coordinator_timeouts(),
                 now: started_at.elapsed(),
                 operation_id: ids.operation_id,
-                epoch_stamp: EpochStamp { epoch_id: ids.epoch_id, created_at: log::now_rfc3339() },
-                gcomm_uuids: &ids.gcomm_uuids,
+                epoch_id: ids.epoch_id,
             };
             for event in coordinator.on_result(result, &context) {
                 self.report_event(event);
@@ -161,7 +155,6 @@ impl CoordinatorRuntime {
     }
 
     fn report_step(&mut self, coordinator: &Coordinator, command: &CoordinatorCommand) {
-        let is_sending_bootstrap = coordinator.attempt().is_some_and(|attempt| attempt.bootstrap_sequence().is_some());
         let (step, message) = match command {
             CoordinatorCommand::Poll(_)
                 if coordinator.is_planning() && *coordinator.mode() != CoordinatorMode::AwaitJoiners =>
@@ -172,13 +165,10 @@ impl CoordinatorRuntime {
             CoordinatorCommand::Send(_, MemberCommand::Stop) => {
                 (3, "stopping servers, recovering positions".to_owned())
             }
-            CoordinatorCommand::Send(_, MemberCommand::Bootstrap(method, request)) => {
+            CoordinatorCommand::Send(_, MemberCommand::Bootstrap(request)) => {
                 self.print_member_table();
-                let action = if *method == BootstrapMethod::Promote { "promoting in place" } else { "bootstrapping" };
-                (4, format!("{action}: {}", request.proof))
+                (4, format!("bootstrapping: {}", request.proof))
             }
-            // In a joint bootstrap the other members start early, and wait for the bootstrap member.
-            CoordinatorCommand::Send(_, MemberCommand::Join) if is_sending_bootstrap => return,
             CoordinatorCommand::Send(_, MemberCommand::Join) => (5, "joining the others".to_owned()),
             CoordinatorCommand::CheckWrite(_) => (6, "verifying".to_owned()),
             CoordinatorCommand::Unfence(Some(AttemptOutcome::Bootstrapped(_))) => (STEP_COUNT, "done".to_owned()),
@@ -187,7 +177,7 @@ impl CoordinatorRuntime {
             | CoordinatorCommand::Unfence(_)
             | CoordinatorCommand::RenewFences
             | CoordinatorCommand::Poll(_)
-            | CoordinatorCommand::Send(_, MemberCommand::RecordIntent(_) | MemberCommand::StopIfNonPrimary) => {
+            | CoordinatorCommand::Send(_, MemberCommand::RecordIntent(_)) => {
                 return;
             }
         };
@@ -210,10 +200,6 @@ impl CoordinatorRuntime {
             }
             CoordinatorEvent::WaitingForJoiners(names) => {
                 format!("a primary component exists; {} will join it automatically", names.join(", "))
-            }
-            CoordinatorEvent::JointBootstrapAborted(reason) => {
-                let reason = self.member_formatter().joint_bootstrap_failure_message(&reason);
-                format!("{reason}; stopping the members and bootstrapping only one")
             }
             CoordinatorEvent::AttemptFailed { cause, is_last } => {
                 let next = if is_last { "polling once more" } else { "starting over" };

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use host::processes::operator_hooks::{self, OperatorHookKind};
 use protocol::coordinator::{BootstrapAttempt, CommandResult, FENCE_RENEWAL_INTERVAL};
-use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof};
+use protocol::rules::bootstrap::BootstrapProof;
 use serde_json::json;
 
 use super::CoordinatorRuntime;
@@ -73,7 +73,6 @@ impl CoordinatorRuntime {
             "member": proof.map(BootstrapProof::member),
             "proof": proof.map(ToString::to_string),
             "position": proof.and_then(BootstrapProof::position).map(|p| p.to_string()),
-            "method": proof.map(|p| if p.method() == BootstrapMethod::Promote { "promote" } else { "bootstrap" }),
             "excluded": proof.map(BootstrapProof::excluded_members),
             "result": result,
         })

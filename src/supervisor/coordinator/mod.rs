@@ -113,17 +113,15 @@ pub fn run_operator_bootstrap(
 /// Makes one attempt to bootstrap the cluster from the local member, which the proof has selected.
 ///
 /// Nothing is changed if another coordinator is active, or if the proof no longer holds once all `reachable` members
-/// are fenced. `is_retry` is true if the previous attempt failed.
+/// are fenced.
 pub fn run_auto_bootstrap(
     config: &MemberConfig,
     reachable: &[Member],
-    is_retry: bool,
     recorder: &'static dyn IncidentRecorder,
 ) -> Result<BootstrapExitReport> {
     let indexed = config.cluster.members.iter().enumerate();
     let to_fence: Vec<usize> = indexed.filter(|(_, member)| reachable.contains(member)).map(|(i, _)| i).collect();
     let attempt = BootstrapAttempt::new(random_uuid()?, None, &to_fence);
-    let attempt = if is_retry { attempt.without_joint_bootstrap() } else { attempt };
     CoordinatorRuntime::for_member(config, recorder).run_and_report(&mut Coordinator::for_single_attempt(attempt))
 }
 

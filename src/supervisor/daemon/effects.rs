@@ -56,8 +56,6 @@ impl SupervisorExecutor {
             Effect::ResetStateUuid => datadir.delete_grastate_and_gcache(store.dir()),
             Effect::SetSafeToBootstrap => datadir.set_safe_to_bootstrap(),
             Effect::MoveGvwstate => datadir.back_up_and_disable_gvwstate(store.dir()),
-            Effect::WriteJointView(view) => datadir.write_gvwstate_text(&view.render()),
-            Effect::WritePcRecoveryView { view, use_new_uuids } => datadir.write_pc_recovery_view(view, *use_new_uuids),
             // In the background, because measuring the data directory can be slow.
             &Effect::QuarantineDatadir { is_space_checked } => self
                 .spawn_task(move |config| SupervisorEvent::QuarantineFinished(move_datadir(config, is_space_checked))),
@@ -75,7 +73,7 @@ impl SupervisorExecutor {
                 Ok(())
             }
             // The state machine acts on these itself, now that the writes before them have succeeded.
-            Effect::StopServer(_) | Effect::Promote(_) | Effect::Reevaluate | Effect::CoordinateBootstrap(..) => Ok(()),
+            Effect::StopServer(_) | Effect::Reevaluate | Effect::CoordinateBootstrap(..) => Ok(()),
         }
     }
 }

@@ -50,7 +50,7 @@ impl SupervisorExecutor {
                 let synced = sync_filesystem(&config.mariadb.data_dir);
                 Event::SstFsyncFinished(synced.map(|()| started_at.elapsed()).map_err(error_text))
             })?,
-            Command::RunCoordinator { members, is_retry } => self.start_coordinator(members, is_retry)?,
+            Command::RunCoordinator { members } => self.start_coordinator(members)?,
             Command::RunFailureHooks { reason } => self.start_failure_hooks(&reason)?,
             Command::Reply(reply) => self.send_reply(reply),
             Command::ReplyWithStatus => self.send_reply(ControlReply::Status(Box::new(self.status()))),
@@ -85,9 +85,6 @@ impl SupervisorExecutor {
                 spawn_thread(move || datadir.estimate_sst_size_bytes().map(report))?;
             }
             Command::KillDonorScripts => _ = processes::kill_donor_scripts(self.server()?.pid()),
-            Command::SetPcBootstrap => {
-                self.server()?.spawn_task(|server| ServerEvent::PcBootstrapReturned(server.set_pc_bootstrap()))?;
-            }
             Command::ResolveOrigin(wsrep) => {
                 let own = self.observe_self(Some(*wsrep));
                 self.server()?.spawn_task(move |server| post_sync::resolve_origin(&server.config, &own))?;
@@ -173,11 +170,11 @@ impl SupervisorExecutor {
         })
     }
 
-    fn start_coordinator(&self, members: Vec<Member>, is_retry: bool) -> Result<()> {
+    fn start_coordinator(&self, members: Vec<Member>) -> Result<()> {
         let recorder = self.incident_recorder;
         self.spawn_task(move |config| {
             let BootstrapExitReport { exit, message, vetoed } =
-                coordinator::run_auto_bootstrap(config, &members, is_retry, recorder)
+                coordinator::run_auto_bootstrap(config, &members, recorder)
                     .unwrap_or_else(|e| BootstrapExitReport::failed(error_text(e)));
             SupervisorEvent::AutoBootstrapFinished(AutoBootstrapResult { exit, message, vetoed })
         })

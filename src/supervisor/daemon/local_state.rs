@@ -52,7 +52,6 @@ impl SupervisorExecutor {
             error_log: mariadbd::read_error_log_from(&self.config, log_offset),
             // Galera's files come last, because a view can change at any time.
             disk: self.datadir.inspect(),
-            has_unused_synthetic_view: self.datadir.has_unused_synthetic_view(),
         }
     }
 

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use galera::wsrep::WsrepStatus;
 use host::config::MemberConfig;
 use host::processes::ProcessHandle;
-use host::sql::{self, SqlProberWithFallbackConnection};
+use host::sql::SqlProberWithFallbackConnection;
 use host::{log, mariadbd};
 use nix::sys::signal::Signal;
 use protocol::supervisor::event::{ServerEvent, ServerExitStatus, SupervisorEvent};
@@ -90,11 +90,6 @@ impl ServerHandle {
     pub(super) fn probe_sql(&self) -> (SqlProbe, Option<Box<WsrepStatus>>) {
         let (probe, wsrep) = self.sql.probe_server(&self.config.mariadb.socket, &self.config.mariadb.admin_user);
         (probe, wsrep.map(Box::new))
-    }
-
-    pub(super) fn set_pc_bootstrap(&self) -> Result<(), String> {
-        let result = self.sql.promote_to_primary(&self.config.mariadb.socket, &self.config.mariadb.admin_user);
-        result.map_err(sql::to_readable_error).map_err(error_text)
     }
 
     pub(super) fn set_provider_option(&self, option: &str) -> mysql::Result<()> {

@@ -656,7 +656,7 @@ fn advice_states_how_the_cluster_recovers() {
         ),
         (
             all_reachable([alone(10), down_member(1, 9), down_member(2, 9)]),
-            "Automatic: mysql/0 is promoted without a restart",
+            "Automatic: mysql/0 is bootstrapped",
             "a survivor that is ahead",
         ),
         (

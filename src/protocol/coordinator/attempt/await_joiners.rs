@@ -106,20 +106,6 @@ pub enum BootstrapRetryReason {
     PrimaryLost(Duration),
     /// The `mariadbd` of the bootstrapped member, given by its index, has exited.
     ServerExited(usize),
-    /// The member with this index was still non-primary the given time after `pc.bootstrap`.
-    PromotionTimedOut(usize, Duration),
-    JointBootstrapFailed(JointBootstrapFailure),
-}
-
-/// The reason why a joint bootstrap was aborted.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum JointBootstrapFailure {
-    /// A command or fence renewal failed on a member, with the given error.
-    CommandFailed(String),
-    /// The members had not formed the joint view the given time after they were started.
-    ViewNotFormed(Duration),
-    /// The joint view formed, but the bootstrapped member stopped before any member was Synced.
-    BootstrapMemberStopped,
 }
 
 /// The reason why a member did not join the bootstrapped cluster.
@@ -171,15 +157,9 @@ impl JoinTracker {
         JoinTracker { operation_id: None, joiners: members.iter().map(new_joiner).collect(), no_primary_since: None }
     }
 
-    /// Creates a tracker for fenced members that were already told to start. A join command is resent only if a poll
-    /// shows that a member missed it.
-    pub(super) fn for_operation(operation_id: Uuid, members: &[usize], now: Duration) -> JoinTracker {
-        JoinTracker { operation_id: Some(operation_id), ..JoinTracker::new(members, now) }
-    }
-
     /// Creates a tracker that first sends a join command to each of the fenced `members`.
     pub(super) fn with_join_commands(operation_id: Uuid, members: &[usize], now: Duration) -> JoinTracker {
-        let mut tracker = JoinTracker::for_operation(operation_id, members, now);
+        let mut tracker = JoinTracker { operation_id: Some(operation_id), ..JoinTracker::new(members, now) };
         tracker.joiners.iter_mut().for_each(|joiner| joiner.needs_command = true);
         tracker
     }

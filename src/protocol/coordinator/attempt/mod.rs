@@ -9,11 +9,10 @@
 //! | `Fence` | Fence the reachable members one at a time, in the same order for every coordinator |
 //! | `Precheck` | Poll all members, and finish if a primary component exists or no proof holds |
 //! | `PreBootstrap` | Save an incident report, run the operator's hooks (which can veto), and renew the fences |
-//! | `Repoll`, `StopMembers` | Unless promoting in place, stop every `mariadbd` and wait for position recovery |
+//! | `Repoll`, `StopMembers` | If the proof still holds, stop every `mariadbd` and wait for position recovery |
 //! | `Decide` | Evaluate the proof again, on observations of the fenced members |
 //! | `Bootstrap` | Persist the intent on the other members, then bootstrap ([`BootstrapSequence`]) |
-//! | `AwaitPrimary` | Wait until a bootstrapped member is Synced |
-//! | `AbortJoint`, `BootstrapAlone` | If a joint bootstrap forms no view, stop its members and bootstrap one alone |
+//! | `AwaitPrimary` | Wait until the bootstrapped member is Synced |
 //! | `AwaitJoiners` | Join the remaining members ([`JoinTracker`]) |
 //! | `Verify`, `CheckWrite` | Check that there is one primary component, and that a write reaches its Synced members |
 //!
@@ -28,9 +27,9 @@
 //! - **At most one coordinator controls a member.** A member grants one fence at a time. All coordinators fence in the
 //!   same order and give way at the first conflict, so the one that fences the first member gets them all.
 //! - **The proof is still true at the bootstrap.** The deciding poll happens after all reachable members are fenced and
-//!   stopped (or non-primary, for a promotion), so no position can advance. Members accept commands only under an
-//!   unexpired fence, and an expired fence cannot be renewed. A coordinator that was paused for too long is therefore
-//!   refused, and must start again with a new proof.
+//!   stopped, so no position can advance. Members accept commands only under an unexpired fence, and an expired fence
+//!   cannot be renewed. A coordinator that was paused for too long is therefore refused, and
+//!   must start again with a new proof.
 //! - **An operation bootstraps a member at most once.** The member marks its fence as consumed on disk before it starts
 //!   `mariadbd`, so a duplicate command has no effect.
 //! - **No bootstrap goes unrecorded.** Every other fenced member persists the bootstrap intent first. If the
@@ -39,12 +38,9 @@
 //!   shows a primary component.
 //! - **Observations count, not replies.** A command or its reply may be lost. Stop and join commands are resent when a
 //!   poll shows that they had no effect. If the effect of a bootstrap command is unknown, the coordinator never resends
-//!   it: it aborts the joint bootstrap, or finishes with [`AttemptOutcome::Retry`].
+//!   it, but finishes with [`AttemptOutcome::Retry`].
 //! - **Every wait is bounded**, by a fixed timeout or by a timeout since the last progress.
-//!
-//! The joint bootstrap is explained in `bootstrap.rs`, and the safety of its fallback in `abort_joint_bootstrap.rs`.
 
-mod abort_joint_bootstrap;
 mod await_joiners;
 mod bootstrap;
 mod bootstrapped_cluster;
@@ -56,10 +52,8 @@ use std::time::Duration;
 
 use galera::uuid::Uuid;
 
-use self::abort_joint_bootstrap::{JointAbortPollResult, JointBootstrapAbortTracker};
 pub use self::await_joiners::{
-    BootstrapRetryReason, JoinFailure, JoinStall, JoinTracker, JointBootstrapFailure, StartupProgressTracker,
-    is_synced, is_synced_or_donor,
+    BootstrapRetryReason, JoinFailure, JoinStall, JoinTracker, StartupProgressTracker, is_synced, is_synced_or_donor,
 };
 use self::bootstrap::BootstrapAction;
 pub use self::bootstrap::BootstrapSequence;
@@ -67,14 +61,11 @@ pub use self::bootstrapped_cluster::BootstrappedCluster;
 use self::stop_members::MemberStopTracker;
 use super::{CommandResult, CoordinatorCommand, CoordinatorContext, CoordinatorIdentity, MemberCommand, PollTargets};
 use crate::rules::bootstrap::{
-    BootstrapEvidence, BootstrapMethod, BootstrapProof, BootstrapRefused, FenceCheck, ForcedBootstrap, check_bootstrap,
+    BootstrapEvidence, BootstrapProof, BootstrapRefused, FenceCheck, ForcedBootstrap, check_bootstrap,
 };
-use crate::rules::joint_bootstrap::all_arbitrators_stopped;
-use crate::rules::primary_component::{PrimaryComponents, component_of, find_primary_components};
-#[cfg(any(test, feature = "testing"))]
-use crate::supervisor::transitions::EpochStamp;
+use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::cluster_topology::ClusterTopology;
-use crate::types::observation::{Observation, PeerStatus};
+use crate::types::observation::PeerStatus;
 use crate::types::position_status::PositionStatus;
 
 /// State machine for one attempt to fence the members, bootstrap one of them and join the rest. Members are identified
@@ -83,15 +74,12 @@ use crate::types::position_status::PositionStatus;
 pub struct BootstrapAttempt {
     operation_id: Uuid,
     force: Option<ForcedBootstrap>,
-    allow_joint: bool,
     /// Members that were sent a fence request. Any of them may be fenced, because a reply can be lost.
     fence_requested: Vec<usize>,
     /// Members that confirmed the fence.
     fenced: Vec<usize>,
     /// Time of the last attempt to renew the fences, successful or not.
     renewal_attempted_at: Duration,
-    /// Time at which all fences were last renewed successfully.
-    fences_renewed_at: Duration,
     /// Whether the fences must be renewed before the next command of `step`.
     renewal_due: bool,
     step: AttemptStep,
@@ -144,27 +132,13 @@ enum AttemptStep {
     Fence(MemberQueue),
     Precheck,
     PreBootstrap(Box<BootstrapProof>),
-    Repoll {
-        /// The member to promote in place; `None` for a bootstrap.
-        promoted: Option<String>,
-    },
+    Repoll,
     StopMembers(MemberStopTracker),
     Decide,
     Bootstrap(Box<BootstrapSequence>, Box<BootstrappedCluster>),
-    AwaitPrimary {
-        progress: Vec<StartupProgressTracker>,
-        since: Duration,
-        new_cluster: Box<BootstrappedCluster>,
-    },
-    AbortJoint(JointBootstrapAbortTracker),
-    /// A joint bootstrap was aborted. The chosen member is bootstrapped alone, under the earlier proof.
-    BootstrapAlone(Box<BootstrapProof>),
+    AwaitPrimary(StartupProgressTracker, Box<BootstrappedCluster>),
     AwaitJoiners(JoinTracker, Box<BootstrappedCluster>),
-    Verify {
-        since: Duration,
-        unsynced: Vec<usize>,
-        new_cluster: Box<BootstrappedCluster>,
-    },
+    Verify { since: Duration, unsynced: Vec<usize>, new_cluster: Box<BootstrappedCluster> },
     CheckWrite(Vec<usize>, Box<BootstrappedCluster>),
     Finished(AttemptOutcome),
 }
@@ -173,9 +147,6 @@ enum AttemptStep {
 pub const FENCE_RENEWAL_INTERVAL: Duration = Duration::from_secs(8);
 /// Time after which a fence expires unless the coordinator renews it.
 pub const FENCE_LEASE: Duration = Duration::from_secs(30);
-/// Maximum time since the last fence renewal for reusing a proof after an aborted joint bootstrap. The rest of the
-/// lease must cover the wait for the members to persist the new intent.
-const MAX_FENCE_AGE_FOR_BOOTSTRAP: Duration = Duration::from_secs(15);
 /// Minimum time before a command that shows no effect is resent. Allows for observations that are up to a second old.
 const RESEND_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -206,20 +177,12 @@ impl BootstrapAttempt {
         BootstrapAttempt {
             operation_id,
             force,
-            allow_joint: true,
             fence_requested,
             fenced,
             renewal_attempted_at: Duration::ZERO,
-            fences_renewed_at: Duration::ZERO,
             renewal_due: false,
             step,
         }
-    }
-
-    /// Disables the joint bootstrap. Retries use this, because bootstrapping a single member depends on no other
-    /// member.
-    pub fn without_joint_bootstrap(self) -> BootstrapAttempt {
-        BootstrapAttempt { allow_joint: false, ..self }
     }
 
     /// Creates an attempt that skips fencing and starts with the bootstrap commands, so that the model checker can show
@@ -229,11 +192,10 @@ impl BootstrapAttempt {
         operation_id: Uuid,
         proof: BootstrapProof,
         fenced: &[usize],
-        peers: &[PeerStatus],
         cluster: &ClusterTopology,
-        stamp: EpochStamp,
+        epoch_id: Uuid,
     ) -> Option<BootstrapAttempt> {
-        let sequence = Box::new(BootstrapSequence::from_proof(&proof, fenced, peers, cluster, stamp, None)?);
+        let sequence = Box::new(BootstrapSequence::from_proof(&proof, fenced, cluster, epoch_id)?);
         let new_cluster = Box::new(BootstrappedCluster::with_single_member(proof, sequence.bootstrap_member()));
         Some(BootstrapAttempt {
             step: AttemptStep::Bootstrap(sequence, new_cluster),
@@ -244,7 +206,7 @@ impl BootstrapAttempt {
     /// Returns whether the next poll feeds a bootstrap proof, as opposed to only tracking progress.
     #[cfg(any(test, feature = "testing"))]
     pub fn is_evaluating_proof(&self) -> bool {
-        matches!(self.step, AttemptStep::Precheck | AttemptStep::Repoll { .. } | AttemptStep::Decide)
+        matches!(self.step, AttemptStep::Precheck | AttemptStep::Repoll | AttemptStep::Decide)
     }
 
     pub fn operation_id(&self) -> Uuid {
@@ -257,14 +219,6 @@ impl BootstrapAttempt {
 
     pub fn fenced_members(&self) -> &[usize] {
         &self.fenced
-    }
-
-    /// Returns the reason for aborting the joint bootstrap while the abort is in progress, and `None` otherwise.
-    pub fn joint_abort_reason(&self) -> Option<&JointBootstrapFailure> {
-        match &self.step {
-            AttemptStep::AbortJoint(abort) => Some(abort.reason()),
-            _ => None,
-        }
     }
 
     /// Returns the members that were sent a fence request. The caller must release all of them when it finishes.
@@ -286,8 +240,7 @@ impl BootstrapAttempt {
         matches!(
             self.step,
             AttemptStep::StopMembers(_)
-                | AttemptStep::AwaitPrimary { .. }
-                | AttemptStep::AbortJoint(_)
+                | AttemptStep::AwaitPrimary(..)
                 | AttemptStep::AwaitJoiners(..)
                 | AttemptStep::Verify { .. }
         )
@@ -298,8 +251,7 @@ impl BootstrapAttempt {
         match &self.step {
             AttemptStep::Bootstrap(sequence, _) => sequence.awaited_members().to_vec(),
             AttemptStep::StopMembers(stopping) => stopping.pending_members().to_vec(),
-            AttemptStep::AwaitPrimary { new_cluster, .. } => new_cluster.joined_and_joint_members(),
-            AttemptStep::AbortJoint(abort) => abort.members(),
+            AttemptStep::AwaitPrimary(_, new_cluster) => new_cluster.joined.clone(),
             AttemptStep::AwaitJoiners(tracker, _) => tracker.pending_members().collect(),
             AttemptStep::Verify { unsynced, .. } => unsynced.clone(),
             _ => Vec::new(),
@@ -313,7 +265,7 @@ impl BootstrapAttempt {
             _ if self.renewal_due => CoordinatorCommand::RenewFences,
             AttemptStep::Fence(queue) => CoordinatorCommand::Fence(queue.head),
             AttemptStep::PreBootstrap(proof) => CoordinatorCommand::RunPreBootstrap(proof),
-            AttemptStep::Precheck | AttemptStep::Repoll { .. } | AttemptStep::Decide | AttemptStep::Verify { .. } => {
+            AttemptStep::Precheck | AttemptStep::Repoll | AttemptStep::Decide | AttemptStep::Verify { .. } => {
                 CoordinatorCommand::Poll(PollTargets::All)
             }
             AttemptStep::StopMembers(stopping) => {
@@ -323,14 +275,9 @@ impl BootstrapAttempt {
                 BootstrapAction::Send(member, message) => CoordinatorCommand::Send(member, message),
                 BootstrapAction::Poll(others) => CoordinatorCommand::Poll(PollTargets::Members(others.to_vec())),
             },
-            AttemptStep::AwaitPrimary { new_cluster, .. } => {
-                CoordinatorCommand::Poll(PollTargets::Members(new_cluster.joined_and_joint_members()))
+            AttemptStep::AwaitPrimary(_, new_cluster) => {
+                CoordinatorCommand::Poll(PollTargets::Members(new_cluster.joined.clone()))
             }
-            AttemptStep::AbortJoint(abort) => match abort.next_command() {
-                Some((member, message)) => CoordinatorCommand::Send(member, message),
-                None => CoordinatorCommand::Poll(PollTargets::Members(abort.members())),
-            },
-            AttemptStep::BootstrapAlone(_) => CoordinatorCommand::Poll(PollTargets::All),
             AttemptStep::AwaitJoiners(tracker, new_cluster) => match tracker.next_recipient() {
                 Some(member) => CoordinatorCommand::Send(member, MemberCommand::Join),
                 None => CoordinatorCommand::Poll(PollTargets::Members(
@@ -346,36 +293,11 @@ impl BootstrapAttempt {
     pub fn on_result(&mut self, result: CommandResult, context: &CoordinatorContext) {
         if std::mem::take(&mut self.renewal_due) {
             self.renewal_attempted_at = context.now;
-            let CommandResult::Refused(reason) = result else {
-                self.fences_renewed_at = context.now;
-                return;
-            };
-            self.step = match std::mem::replace(&mut self.step, AttemptStep::Precheck) {
-                // Once a primary component exists, a lost member merely fails to join. An abort tolerates lost members
-                // too.
-                step @ (AttemptStep::AwaitJoiners(..) | AttemptStep::Verify { .. } | AttemptStep::AbortJoint(_)) => {
-                    step
-                }
-                // A promotion continues even if another member's fence is lost. If Galera drops the pc.bootstrap
-                // because the view changes, the supervisor repeats it.
-                AttemptStep::AwaitPrimary { new_cluster, progress, since }
-                    if new_cluster.proof.method() == BootstrapMethod::Promote =>
-                {
-                    AttemptStep::AwaitPrimary { new_cluster, progress, since }
-                }
-                // The joint view forms only if all of its members are present.
-                AttemptStep::AwaitPrimary { new_cluster, progress, since }
-                    if !new_cluster.joint_gcomm_uuids.is_empty() =>
-                {
-                    AttemptStep::AbortJoint(JointBootstrapAbortTracker::new(
-                        new_cluster,
-                        JointBootstrapFailure::CommandFailed(reason),
-                        context.now,
-                        (progress, since),
-                    ))
-                }
-                _ => AttemptStep::Finished(AttemptOutcome::Retry(BootstrapRetryReason::CommandFailed(reason))),
-            };
+            // Once a primary component exists, a lost member merely fails to join.
+            let has_primary = matches!(self.step, AttemptStep::AwaitJoiners(..) | AttemptStep::Verify { .. });
+            if let (CommandResult::Refused(reason), false) = (result, has_primary) {
+                self.step = AttemptStep::Finished(AttemptOutcome::Retry(BootstrapRetryReason::CommandFailed(reason)));
+            }
             return;
         }
         let step = std::mem::replace(&mut self.step, AttemptStep::Precheck);
@@ -397,22 +319,15 @@ impl BootstrapAttempt {
                 self.fenced.push(queue.head);
                 queue.advance().map_or(AttemptStep::Precheck, AttemptStep::Fence)
             }
-            AttemptStep::PreBootstrap(proof) => {
+            AttemptStep::PreBootstrap(_) => {
                 self.renewal_due = true;
-                AttemptStep::Repoll {
-                    promoted: (proof.method() == BootstrapMethod::Promote).then(|| proof.member().to_owned()),
-                }
+                AttemptStep::Repoll
             }
             AttemptStep::StopMembers(stopping) => AttemptStep::StopMembers(stopping.on_command_sent(None)),
             AttemptStep::Bootstrap(sequence, new_cluster) => match sequence.on_command_sent(context.now) {
                 Some(sequence) => AttemptStep::Bootstrap(Box::new(sequence), new_cluster),
-                None => AttemptStep::AwaitPrimary {
-                    progress: new_cluster.initial_progress(context.now),
-                    since: context.now,
-                    new_cluster,
-                },
+                None => AttemptStep::AwaitPrimary(StartupProgressTracker::new(context.now), new_cluster),
             },
-            AttemptStep::AbortJoint(abort) => AttemptStep::AbortJoint(abort.on_command_sent(None)),
             AttemptStep::AwaitJoiners(tracker, new_cluster) => {
                 AttemptStep::AwaitJoiners(tracker.on_command_sent(context.now, None), new_cluster)
             }
@@ -437,21 +352,6 @@ impl BootstrapAttempt {
             AttemptStep::AwaitJoiners(tracker, new_cluster) => {
                 AttemptStep::AwaitJoiners(tracker.on_command_sent(context.now, Some(reason)), new_cluster)
             }
-            // A promotion does not depend on this joiner. The command may have arrived anyway, and a later poll will
-            // show that.
-            AttemptStep::Bootstrap(sequence, new_cluster) if sequence.can_ignore_command_failure() => {
-                self.on_done(AttemptStep::Bootstrap(sequence, new_cluster), context)
-            }
-            AttemptStep::Bootstrap(sequence, new_cluster) if sequence.joint_members_may_be_running() => {
-                let progress = new_cluster.initial_progress(context.now);
-                AttemptStep::AbortJoint(JointBootstrapAbortTracker::new(
-                    new_cluster,
-                    JointBootstrapFailure::CommandFailed(reason),
-                    context.now,
-                    (progress, context.now),
-                ))
-            }
-            AttemptStep::AbortJoint(abort) => AttemptStep::AbortJoint(abort.on_command_sent(Some(reason))),
             AttemptStep::CheckWrite(..) => failed_step(BootstrapFailure::WriteCheckFailed(reason)),
             // The bootstrap may have happened with only the reply lost. A new attempt polls first and finds out.
             _ => AttemptStep::Finished(AttemptOutcome::Retry(BootstrapRetryReason::CommandFailed(reason))),
@@ -461,27 +361,17 @@ impl BootstrapAttempt {
     fn on_poll(&mut self, step: AttemptStep, peers: &[PeerStatus], context: &CoordinatorContext) -> AttemptStep {
         match step {
             AttemptStep::Precheck => self.precheck(peers, context),
-            AttemptStep::Repoll { promoted: Some(member) } => {
-                let outside = self.members_cut_off_from(&member, peers, context);
-                MemberStopTracker::new(&outside, peers, context).filter(|_| !has_primary_component(peers)).map_or_else(
-                    || self.decide_bootstrap(peers, context),
-                    |stopping| AttemptStep::StopMembers(stopping.limited_to(outside)),
-                )
-            }
             // A primary component may have formed while this coordinator was paused or slow. It serves clients and must
             // not be stopped.
-            AttemptStep::Repoll { .. }
-            | AttemptStep::StopMembers(_)
-            | AttemptStep::AbortJoint(_)
-            | AttemptStep::BootstrapAlone(_)
-                if has_primary_component(peers) =>
-            {
-                self.precheck(peers, context)
-            }
-            AttemptStep::Repoll { promoted: None } => {
-                MemberStopTracker::new(&self.members_to_stop(peers, context), peers, context)
-                    .map_or_else(|| self.decide_bootstrap(peers, context), AttemptStep::StopMembers)
-            }
+            AttemptStep::StopMembers(_) if has_primary_component(peers) => self.precheck(peers, context),
+            // The hooks may have taken long, and no server is stopped without a proof.
+            AttemptStep::Repoll => match self.precheck(peers, context) {
+                AttemptStep::PreBootstrap(_) => {
+                    MemberStopTracker::new(&self.members_to_stop(peers, context), peers, context)
+                        .map_or_else(|| self.decide_bootstrap(peers, context), AttemptStep::StopMembers)
+                }
+                finished => finished,
+            },
             AttemptStep::StopMembers(stopping) => {
                 match stopping.on_poll(&self.members_to_stop(peers, context), peers, context) {
                     Ok(Some(stopping)) => AttemptStep::StopMembers(stopping),
@@ -497,27 +387,8 @@ impl BootstrapAttempt {
                     Err(other) => failed_step(BootstrapFailure::IntentNotPersisted(other)),
                 }
             }
-            AttemptStep::AwaitPrimary { progress, since, new_cluster } => {
-                new_cluster.await_primary(progress, since, self.operation_id, peers, context)
-            }
-            AttemptStep::AbortJoint(abort) => match abort.on_poll(peers, context) {
-                JointAbortPollResult::ViewFormed(new_cluster, progress, since) => {
-                    AttemptStep::AwaitPrimary { progress, since, new_cluster }
-                }
-                JointAbortPollResult::Aborted(new_cluster) => {
-                    self.fall_back_to_single_bootstrap(new_cluster.proof, context)
-                }
-                JointAbortPollResult::Failed(reason) => {
-                    AttemptStep::Finished(AttemptOutcome::Retry(BootstrapRetryReason::JointBootstrapFailed(reason)))
-                }
-                JointAbortPollResult::Pending(abort) => AttemptStep::AbortJoint(abort),
-            },
-            AttemptStep::BootstrapAlone(proof) => {
-                // A member that has become unreachable was fenced and stopped when the proof was made, so the proof
-                // still holds without it.
-                self.fenced
-                    .retain(|i| find_peer(context.cluster, peers, *i).is_some_and(|v| v.observation().is_some()));
-                self.start_bootstrap(*proof, peers, context)
+            AttemptStep::AwaitPrimary(progress, new_cluster) => {
+                new_cluster.await_primary(progress, self.operation_id, peers, context)
             }
             AttemptStep::AwaitJoiners(mut tracker, mut new_cluster) => {
                 match tracker.on_poll(context.cluster, peers, context.now, context.timeouts.join_stall) {
@@ -555,42 +426,9 @@ impl BootstrapAttempt {
             Ok(proof) => proof,
             Err(refusal) => return AttemptStep::Finished(AttemptOutcome::NoProof(refusal)),
         };
-        self.start_bootstrap(proof, peers, context)
-    }
-
-    /// Chooses the step after an aborted joint bootstrap. The proof is reused if the fences are recent, because no
-    /// member can have acted on its own; otherwise it is evaluated again.
-    fn fall_back_to_single_bootstrap(&mut self, proof: BootstrapProof, context: &CoordinatorContext) -> AttemptStep {
-        self.allow_joint = false;
-        if context.now.saturating_sub(self.fences_renewed_at) < MAX_FENCE_AGE_FOR_BOOTSTRAP {
-            AttemptStep::BootstrapAlone(Box::new(proof))
-        } else {
-            AttemptStep::Decide
-        }
-    }
-
-    fn start_bootstrap(
-        &self,
-        proof: BootstrapProof,
-        peers: &[PeerStatus],
-        context: &CoordinatorContext,
-    ) -> AttemptStep {
-        // Members that are promoted with the chosen one learn the epoch from the first view. A waiting joiner would replace
-        // that view before they have seen it.
-        let running = peers.iter().filter_map(PeerStatus::observation).filter(|o| o.is_non_primary()).count();
-        let promotes_several = proof.method() == BootstrapMethod::Promote && running > 1;
-        let joint = (self.allow_joint && !promotes_several && all_arbitrators_stopped(context.cluster, peers))
-            .then_some((self.operation_id, context.gcomm_uuids));
-        match BootstrapSequence::from_proof(
-            &proof,
-            &self.fenced,
-            peers,
-            context.cluster,
-            context.epoch_stamp.clone(),
-            joint,
-        ) {
+        match BootstrapSequence::from_proof(&proof, &self.fenced, context.cluster, context.epoch_id) {
             Some(sequence) => {
-                let new_cluster = self.plan_new_cluster(proof, &sequence, peers, context);
+                let new_cluster = self.plan_new_cluster(proof, sequence.bootstrap_member(), peers, context);
                 AttemptStep::Bootstrap(Box::new(sequence), Box::new(new_cluster))
             }
             None => failed_step(BootstrapFailure::UnusableProof),
@@ -611,26 +449,19 @@ impl BootstrapAttempt {
     fn plan_new_cluster(
         &self,
         proof: BootstrapProof,
-        sequence: &BootstrapSequence,
+        bootstrap_member: usize,
         peers: &[PeerStatus],
         context: &CoordinatorContext,
     ) -> BootstrappedCluster {
-        let (bootstrap_member, joint_members) = (sequence.bootstrap_member(), sequence.joint_members());
-        let others = (0..context.cluster.members.len())
-            .filter(|member| *member != bootstrap_member && !joint_members.contains(member));
+        let others = (0..context.cluster.members.len()).filter(|member| *member != bootstrap_member);
         let (mut join_failures, mut with_data, mut empty) = (Vec::new(), Vec::new(), Vec::new());
         let bootstrap_member_is_stable = find_peer(context.cluster, peers, bootstrap_member)
             .and_then(PeerStatus::observation)
             .is_some_and(|o| !o.monitoring.crashes.is_crash_loop());
-        let observed: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
-        let is_cut_off = |o: &Observation| {
-            o.is_non_primary() && component_of(o, &observed).iter().all(|peer| peer.member.name != proof.member())
-        };
         for member in others {
             match find_peer(context.cluster, peers, member).and_then(PeerStatus::observation) {
                 None => join_failures.push((member, JoinFailure::Unreachable)),
                 Some(_) if !self.fenced.contains(&member) => join_failures.push((member, JoinFailure::Excluded)),
-                Some(observation) if is_cut_off(observation) => join_failures.push((member, JoinFailure::Unreachable)),
                 Some(observation) if bootstrap_member_is_stable && observation.monitoring.crashes.is_crash_loop() => {
                     join_failures
                         .push((member, JoinFailure::RepeatedCrashes(observation.monitoring.crashes.consecutive)))
@@ -642,12 +473,9 @@ impl BootstrapAttempt {
             }
         }
         let join_batches = [with_data].into_iter().filter(|group| !group.is_empty()).chain(empty);
-        let (joint_members, join_batches) = (joint_members.to_vec(), join_batches.rev().collect());
         BootstrappedCluster {
             join_failures,
-            joint_members,
-            joint_gcomm_uuids: sequence.joint_gcomm_uuids(),
-            join_batches,
+            join_batches: join_batches.rev().collect(),
             ..BootstrappedCluster::with_single_member(proof, bootstrap_member)
         }
     }
@@ -664,22 +492,6 @@ impl BootstrapAttempt {
             .copied()
             .filter(|member| !self.is_excluded(*member, context) || is_running(*member))
             .collect()
-    }
-
-    /// Returns the fenced members that run outside the component of `promoted`.
-    fn members_cut_off_from(&self, promoted: &str, peers: &[PeerStatus], context: &CoordinatorContext) -> Vec<usize> {
-        let observations: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
-        let Some(promoted) = observations.iter().find(|o| o.member.name == promoted && o.is_non_primary()) else {
-            return Vec::new();
-        };
-        let component = component_of(promoted, &observations);
-        let is_cut_off = |o: &Observation| {
-            o.is_running_and_not_inconsistent()
-                && o.is_non_primary()
-                && component.iter().all(|other| other.member != o.member)
-        };
-        let observation_of = |member: &usize| find_peer(context.cluster, peers, *member)?.observation();
-        self.fenced.iter().copied().filter(|member| observation_of(member).is_some_and(is_cut_off)).collect()
     }
 
     fn is_excluded(&self, member: usize, context: &CoordinatorContext) -> bool {

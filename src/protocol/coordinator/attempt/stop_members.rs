@@ -14,8 +14,6 @@ pub(super) struct MemberStopTracker {
     /// Highest total of the members' position recovery progress counters seen so far.
     recovery_progress: u64,
     pending: Vec<usize>,
-    /// Before a promotion, the only members that stop.
-    limited_to: Option<Vec<usize>>,
     /// Members still to be sent a stop command in the current round.
     recipients: Option<MemberQueue>,
     last_sent_at: Duration,
@@ -39,12 +37,7 @@ impl MemberStopTracker {
             recipients,
             last_sent_at: context.now,
             last_refusal: None,
-            limited_to: None,
         })
-    }
-
-    pub(super) fn limited_to(self, members: Vec<usize>) -> MemberStopTracker {
-        MemberStopTracker { limited_to: Some(members), ..self }
     }
 
     pub(super) fn pending_members(&self) -> &[usize] {
@@ -72,7 +65,7 @@ impl MemberStopTracker {
         peers: &[PeerStatus],
         context: &CoordinatorContext,
     ) -> Result<Option<MemberStopTracker>, BootstrapFailure> {
-        let pending = members_not_stopped(self.limited_to.as_deref().unwrap_or(fenced), peers, context);
+        let pending = members_not_stopped(fenced, peers, context);
         if pending.is_empty() {
             return Ok(None);
         }
@@ -109,7 +102,7 @@ fn members_not_stopped(fenced: &[usize], peers: &[PeerStatus], context: &Coordin
 }
 
 /// Returns whether the member is reachable, fenced and stopped, and has finished position recovery.
-pub(super) fn is_fenced_and_stopped_after_position_recovery(peer: Option<&PeerStatus>) -> bool {
+fn is_fenced_and_stopped_after_position_recovery(peer: Option<&PeerStatus>) -> bool {
     peer.and_then(PeerStatus::observation)
         .is_some_and(|o| o.process.is_none() && supervisor_phase(o) == Some(SupervisorPhase::Fenced))
 }

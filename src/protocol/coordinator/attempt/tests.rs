@@ -2,30 +2,17 @@
 
 mod steps;
 
-use galera::gvwstate::SavedView;
 use galera::table_test::check_all_rows;
 
 use super::*;
 use crate::coordinator::CoordinatorTimeouts;
 use crate::fixtures::{cluster_of_size, down_member, primary_member, reachable, running, unreachable_peer};
-use crate::types::datadir::FileState;
-use crate::types::observation::{Observation, StartMode, SupervisedServerStatus, SupervisorPollResult};
+use crate::types::observation::{Observation, SupervisorPollResult};
 
 pub fn context_at(cluster: &ClusterTopology, second: u64) -> CoordinatorContext<'_> {
     let seconds = Duration::from_secs;
     let timeouts = CoordinatorTimeouts { stop: seconds(100), bootstrap_stall: seconds(100), join_stall: seconds(100) };
-    CoordinatorContext {
-        cluster,
-        timeouts,
-        now: seconds(second),
-        operation_id: OPERATION_ID,
-        epoch_stamp: epoch_stamp(),
-        gcomm_uuids: &GCOMM_UUIDS,
-    }
-}
-
-pub fn epoch_stamp() -> EpochStamp {
-    EpochStamp { epoch_id: Uuid::from_u128(99), created_at: String::new() }
+    CoordinatorContext { cluster, timeouts, now: seconds(second), operation_id: OPERATION_ID, epoch_id: EPOCH_ID }
 }
 
 /// Returns a reachable peer that is fenced by `operation_id`.
@@ -34,7 +21,7 @@ pub fn fenced_peer(operation_id: Uuid, observation: Observation) -> PeerStatus {
 }
 
 const OPERATION_ID: Uuid = Uuid::from_u128(7);
-const GCOMM_UUIDS: [Uuid; 3] = [Uuid::from_u128(1 << 100), Uuid::from_u128(2 << 100), Uuid::from_u128(3 << 100)];
+const EPOCH_ID: Uuid = Uuid::from_u128(99);
 
 /// Drives a coordinator for a three-member cluster with scripted results and a manual clock.
 struct CoordinatorHarness {
@@ -71,9 +58,8 @@ impl CoordinatorHarness {
             Ok(CoordinatorCommand::Poll(PollTargets::All)) => "poll".into(),
             Ok(CoordinatorCommand::Poll(PollTargets::Members(members))) => format!("poll {members:?}"),
             Ok(CoordinatorCommand::Send(i, MemberCommand::Stop)) => format!("stop {i}"),
-            Ok(CoordinatorCommand::Send(i, MemberCommand::StopIfNonPrimary)) => format!("abort {i}"),
             Ok(CoordinatorCommand::Send(i, MemberCommand::RecordIntent(_))) => format!("intent {i}"),
-            Ok(CoordinatorCommand::Send(i, MemberCommand::Bootstrap(method, _))) => format!("{method:?} {i}"),
+            Ok(CoordinatorCommand::Send(i, MemberCommand::Bootstrap(_))) => format!("bootstrap {i}"),
             Ok(CoordinatorCommand::Send(i, MemberCommand::Join)) => format!("join {i}"),
             Ok(CoordinatorCommand::CheckWrite(members)) => format!("write {members:?}"),
             Ok(command) => format!("{command:?}"),
@@ -122,7 +108,6 @@ fn no_member_is_stopped_in_a_split_brain() {
 #[test]
 fn proven_bootstrap_runs_each_step_in_order() {
     let mut harness = CoordinatorHarness::new(None);
-    harness.coordinator = harness.coordinator.without_joint_bootstrap();
     assert_eq!(harness.describe_next(), "fence 0");
     let refused = || CommandResult::Refused("its disk is full".into());
     assert_eq!(
@@ -140,7 +125,7 @@ fn proven_bootstrap_runs_each_step_in_order() {
     assert!(!harness.coordinator.is_evaluating_proof());
     // Fences are not renewed between decision and bootstrap, so that an expired fence is noticed.
     harness.now_secs = 9;
-    assert_eq!(harness.feed([persisted, CommandResult::Done]), ["Bootstrap 1", "renew"]);
+    assert_eq!(harness.feed([persisted, CommandResult::Done]), ["bootstrap 1", "renew"]);
     assert_eq!(harness.feed([CommandResult::Done, all_down(), poll_synced(&[1])]), ["poll [1]", "poll [1]", "join 0"]);
     assert_eq!(harness.feed([refused(), CommandResult::Done]), ["join 2", "poll [1, 0, 2]"]);
     // A refused join command is resent until it times out.
@@ -162,153 +147,6 @@ fn proven_bootstrap_runs_each_step_in_order() {
     };
     assert_eq!(new_cluster.joined, [1, 2]);
     assert_eq!(new_cluster.join_failures, [(0, JoinFailure::Refused("its disk is full".into()))]);
-}
-
-/// Returns a harness in which all members have persisted the intent for a joint bootstrap.
-fn ready_to_bootstrap() -> CoordinatorHarness {
-    let mut harness = CoordinatorHarness::new(None);
-    harness.feed([
-        CommandResult::Done,
-        CommandResult::Done,
-        CommandResult::Done,
-        all_down_at_same_seqno(),
-        CommandResult::Done,
-        CommandResult::Done,
-        all_down_at_same_seqno(),
-    ]);
-    let persisted = intent_persisted(&harness.coordinator, [1, 2]);
-    assert_eq!(
-        harness.feed([CommandResult::Done, CommandResult::Done, persisted]),
-        ["intent 2", "poll [1, 2]", "join 1"]
-    );
-    harness
-}
-
-/// Returns a poll in which all members are starting and have `view` as their `gvwstate.dat`.
-fn poll_all_starting(view: FileState<SavedView>) -> CommandResult {
-    let starting =
-        |n| reachable(running(n, 9).with_saved_view(view.clone()).with(|o| o.set_fence_operation_id(OPERATION_ID)));
-    CommandResult::Polled((0..3).map(starting).collect())
-}
-
-#[test]
-fn members_with_data_bootstrap_jointly() {
-    let mut harness = ready_to_bootstrap();
-    assert_eq!(
-        harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]),
-        ["join 2", "Bootstrap 0", "poll [0, 1, 2]"]
-    );
-    // SQL can stay closed long after the view has formed. That must not abort the joint bootstrap.
-    harness.now_secs = 30;
-    let view = SavedView::new_synthetic(GCOMM_UUIDS[0], GCOMM_UUIDS.to_vec());
-    let found = FileState::Present(SavedView { seq: 3, bootstrap: true, ..view });
-    assert_eq!(harness.feed([poll_all_starting(found), CommandResult::Done]), ["renew", "poll [0, 1, 2]"]);
-    // The bootstrapped member may be lost after the view has formed.
-    assert_eq!(harness.feed([poll_synced(&[1, 2]), poll_synced(&[1, 2])]), ["poll [0, 1, 2]", "poll [0, 1, 2]"]);
-    assert_eq!(harness.coordinator.awaited_members(), [0]);
-    assert_eq!(harness.feed([poll_synced(&[0, 1, 2]), poll_synced(&[0, 1, 2])]), ["poll", "write [0, 1, 2]"]);
-}
-
-#[test]
-fn failed_joint_bootstrap_falls_back_to_a_single_member() {
-    let starting = || poll_all_starting(FileState::Absent);
-    let mut harness = ready_to_bootstrap();
-    let mut refused = ready_to_bootstrap();
-    let refusal = || CommandResult::Refused("an older release".into());
-    assert_eq!(refused.feed([CommandResult::Done, refusal()]), ["join 2", "poll [0, 1, 2]"]);
-    harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done, starting()]);
-    (harness.now_secs, refused.now_secs) = (21, 21);
-    assert_eq!(harness.feed([starting(), CommandResult::Done]), ["renew", "poll [0, 1, 2]"]);
-    assert_eq!(refused.describe_next(), "poll [0, 1, 2]");
-    for mut harness in [harness, refused] {
-        assert!(harness.coordinator.joint_abort_reason().is_some());
-        assert_eq!(harness.coordinator.awaited_members(), [0, 1, 2]);
-        let mut aborts = harness.feed([starting(), CommandResult::Done, refusal(), CommandResult::Done, starting()]);
-        aborts.retain(|command| command.starts_with("abort"));
-        aborts.dedup();
-        assert_eq!(aborts, ["abort 0", "abort 1", "abort 2"]);
-        let alone = harness.feed([
-            all_down_at_same_seqno(),
-            all_down_at_same_seqno(),
-            CommandResult::Done,
-            CommandResult::Done,
-        ]);
-        assert_eq!(alone, ["poll", "intent 1", "intent 2", "poll [1, 2]"]);
-    }
-}
-
-// Covers: C4
-#[test]
-fn joint_bootstrap_waits_for_a_member_that_makes_progress() {
-    let mut harness = ready_to_bootstrap();
-    harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]);
-    let poll_with_progress = |startup_progress| {
-        let CommandResult::Polled(mut peers) = poll_all_starting(FileState::Absent) else { panic!() };
-        let busy = running(2, 9).with(|o| {
-            o.set_fence_operation_id(OPERATION_ID);
-            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
-                supervisor.child = Some(SupervisedServerStatus {
-                    startup_progress,
-                    ..SupervisedServerStatus::new(7, StartMode::PcRecovery, startup_progress)
-                });
-            }
-        });
-        peers[2] = reachable(busy);
-        CommandResult::Polled(peers)
-    };
-    for second in 1..60 {
-        harness.now_secs = second;
-        let commands = harness.feed([poll_with_progress(second), CommandResult::Done]);
-        assert!(commands.iter().all(|command| !command.starts_with("abort")), "{second}: {commands:?}");
-    }
-}
-
-// The other members cannot become primary without it, so a new attempt starts at once.
-#[test]
-fn losing_the_bootstrap_member_after_the_view_formed_causes_a_retry() {
-    let mut harness = ready_to_bootstrap();
-    harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]);
-    let view = SavedView { seq: 3, bootstrap: true, ..SavedView::new_synthetic(GCOMM_UUIDS[0], GCOMM_UUIDS.to_vec()) };
-    let down = |n| {
-        reachable(
-            down_member(n, 9)
-                .with_saved_view(FileState::Present(view.clone()))
-                .with(|o| o.set_fence_operation_id(OPERATION_ID)),
-        )
-    };
-    assert_eq!(
-        harness.feed([CommandResult::Polled((0..3).map(down).collect())]),
-        ["Retry(JointBootstrapFailed(BootstrapMemberStopped))"]
-    );
-}
-
-#[test]
-fn member_lost_before_the_view_formed_does_not_block_the_bootstrap() {
-    let mut harness = ready_to_bootstrap();
-    harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]);
-    harness.now_secs = 9;
-    let lost = |view| {
-        let CommandResult::Polled(mut peers) = view else { panic!() };
-        peers[2] = unreachable_peer(2);
-        CommandResult::Polled(peers)
-    };
-    let gone = CommandResult::Refused("mysql/2 does not answer".into());
-    assert_eq!(harness.feed([lost(poll_all_starting(FileState::Absent)), gone]), ["renew", "poll [0, 1, 2]"]);
-    assert_eq!(harness.feed([lost(poll_all_starting(FileState::Absent))]), ["abort 0"]);
-    harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Refused(String::new())]);
-    assert_eq!(harness.feed([lost(all_down_at_same_seqno()), lost(all_down_at_same_seqno())]), ["poll", "intent 1"]);
-    // If a fence may have expired in the meantime, the proof is evaluated again.
-    let mut late = ready_to_bootstrap();
-    late.feed([CommandResult::Done, refusal_result()]);
-    late.now_secs = 40;
-    late.feed([
-        poll_all_starting(FileState::Absent),
-        CommandResult::Done,
-        CommandResult::Done,
-        CommandResult::Done,
-        CommandResult::Done,
-    ]);
-    assert!(!late.describe_next().starts_with("intent"), "{}", late.describe_next());
 }
 
 fn refusal_result() -> CommandResult {
@@ -460,7 +298,6 @@ fn member_that_became_primary_meanwhile_is_not_stopped() {
 #[test]
 fn exited_bootstrap_member_is_not_awaited() {
     let mut harness = CoordinatorHarness::new(None);
-    harness.coordinator = harness.coordinator.without_joint_bootstrap();
     harness.feed([
         CommandResult::Done,
         CommandResult::Done,
@@ -473,28 +310,4 @@ fn exited_bootstrap_member_is_not_awaited() {
     let persisted = intent_persisted(&harness.coordinator, [0, 2]);
     harness.feed([CommandResult::Done, CommandResult::Done, persisted, CommandResult::Done]);
     assert_eq!(harness.feed([CommandResult::Polled(vec![reachable(down_member(1, 9))])]), ["Retry(ServerExited(1))"]);
-}
-
-#[test]
-fn crash_looping_member_is_left_out_of_the_joint_bootstrap() {
-    let crashing = |n| {
-        fenced_peer(
-            OPERATION_ID,
-            down_member(n, 9).with(|o| o.monitoring.crashes.consecutive = if n == 2 { 3 } else { 0 }),
-        )
-    };
-    let all_stopped = || CommandResult::Polled((0..3).map(crashing).collect());
-    let mut harness = CoordinatorHarness::new(None);
-    harness.feed([
-        CommandResult::Done,
-        CommandResult::Done,
-        CommandResult::Done,
-        all_stopped(),
-        CommandResult::Done,
-        CommandResult::Done,
-        all_stopped(),
-    ]);
-    let persisted = intent_persisted(&harness.coordinator, [1, 2]);
-    let commands = harness.feed([CommandResult::Done, CommandResult::Done, persisted, CommandResult::Done]);
-    assert_eq!(commands, ["intent 2", "poll [1, 2]", "join 1", "Bootstrap 0"]);
 }

@@ -26,8 +26,7 @@ use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPha
 pub enum FenceCheck {
     /// Skip the fence check, to predict the result before any member is fenced.
     AssumeFenced,
-    /// Require every reachable member to be fenced by this operation ID, and any `mariadbd` that is still in a group to
-    /// be non-primary.
+    /// Require every reachable member to be fenced by this operation ID, and its `mariadbd` to be stopped.
     RequireFencedBy(Uuid),
 }
 
@@ -159,7 +158,7 @@ impl<'a> BootstrapEvidence<'a> {
             return Err(BootstrapRefused::Unreachable(silent));
         }
         if let FenceCheck::RequireFencedBy(operation_id) = self.fence_check {
-            self.check_all_fenced_and_not_serving(operation_id)?;
+            self.check_all_fenced_and_stopped(operation_id)?;
         }
         let damage = |o: &&Observation| {
             Some((o.member.name.clone(), MemberBlockerOrLoss::StateUnreadable(o.member_state.read_error()?.to_owned())))
@@ -168,13 +167,10 @@ impl<'a> BootstrapEvidence<'a> {
         if damaged.is_empty() { Ok(()) } else { Err(BootstrapRefused::PositionUnknown(damaged)) }
     }
 
-    /// Refuses unless every reachable member is fenced by `operation_id` and is either out of the group or non-primary.
-    pub(super) fn check_all_fenced_and_not_serving(&self, operation_id: Uuid) -> Result<(), BootstrapRefused> {
+    /// Refuses unless every reachable member is fenced by `operation_id` and runs no `mariadbd`.
+    pub(super) fn check_all_fenced_and_stopped(&self, operation_id: Uuid) -> Result<(), BootstrapRefused> {
         refuse_if_any(self.names_matching(|o| !is_fenced_by(o, operation_id)), BootstrapRefused::NotFenced)?;
-        refuse_if_any(
-            self.names_matching(|o| o.is_running_and_not_inconsistent() && !o.is_non_primary()),
-            BootstrapRefused::Running,
-        )
+        refuse_if_any(self.names_matching(|o| o.process.is_some()), BootstrapRefused::Running)
     }
 
     /// Refuses if an arbitrator reports a primary component while a member is unreachable, since that member may be in
@@ -243,7 +239,7 @@ pub fn members_with_unresolved_bootstrap_intent(reachable: &[&Observation]) -> V
         let announced_member = reachable.iter().find(|o| {
             o.member.name == intent.bootstrap_member.name && o.member.id == intent.bootstrap_member.instance_id
         });
-        // A member persists this flag before it starts or promotes mariadbd. Without the flag, the bootstrap never
+        // A member persists this flag before it starts mariadbd. Without the flag, the bootstrap never
         // happened.
         let has_started = |o: &&Observation| {
             o.member_state.bootstrap.progress.is_started()

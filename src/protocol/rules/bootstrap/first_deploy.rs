@@ -5,7 +5,7 @@
 use super::details::MemberBlockerOrLoss;
 use super::evidence::check_none_is_primary;
 use super::refusal::BootstrapRefused;
-use super::{BootstrapMethod, BootstrapProof, ProofRule};
+use super::{BootstrapProof, ProofRule};
 use crate::types::cluster_topology::Member;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{Observation, PeerStatus};
@@ -47,7 +47,6 @@ pub fn prove_first_deploy(
         rule: ProofRule::FirstDeploy,
         member: me.name.clone(),
         position: None,
-        method: BootstrapMethod::Bootstrap,
         epoch_history: EpochHistory::default(),
         notes: Vec::new(),
         excluded: Vec::new(),

@@ -10,14 +10,13 @@ use std::fmt;
 use galera::position::Position;
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::{choose_promote_or_bootstrap, require_all_stopped_for_bootstrap};
 use super::details::{ForcedBootstrapRefused, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 use super::evidence::{
     BootstrapEvidence, FenceCheck, commits_outside_epoch_history, fencing_blocker, is_fenced_by,
     is_running_without_wsrep_status, members_with_unresolved_bootstrap_intent, merge_epoch_histories,
 };
 use super::refusal::BootstrapRefused;
-use super::{BootstrapMethod, BootstrapProof, ProofRule, find_automatic_proof};
+use super::{BootstrapProof, ProofRule, find_automatic_proof};
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::epoch::{EpochHistory, ExcludedMember, ExtraCommits};
 use crate::types::observation::{Observation, PeerStatus, PollResult};
@@ -131,18 +130,11 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
     if !missing.is_empty() {
         return Err(BootstrapRefused::LossNotAccepted(missing));
     }
-    let peers = peers_not_skipped(evidence, force);
-    let remaining = BootstrapEvidence::new(evidence.cluster, &peers, evidence.fence_check);
-    if let FenceCheck::RequireFencedBy(operation_id) = remaining.fence_check {
-        remaining.check_all_fenced_and_not_serving(operation_id)?;
+    if let FenceCheck::RequireFencedBy(operation_id) = evidence.fence_check {
+        let peers = peers_not_skipped(evidence, force);
+        BootstrapEvidence::new(evidence.cluster, &peers, evidence.fence_check)
+            .check_all_fenced_and_stopped(operation_id)?;
     }
-    let method = match choose_promote_or_bootstrap(&remaining, node) {
-        // A promoted server would keep its group name, and the excluded members could merge into its component.
-        Ok(BootstrapMethod::Promote) if !losses.is_empty() => require_all_stopped_for_bootstrap(&remaining)?,
-        // Non-primary members in separate components are stopped as well, instead of promoted.
-        Err(BootstrapRefused::Partitioned(_)) => require_all_stopped_for_bootstrap(&remaining)?,
-        method => method?,
-    };
     // The members that can be fenced record the bootstrap intent before the bootstrap.
     let notified: Vec<&str> = evidence
         .reachable
@@ -159,7 +151,6 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
         rule: ProofRule::Forced,
         member: force.node.clone(),
         position: chosen.filter(|_| !force.new_state_uuid),
-        method,
         epoch_history: epoch_history_for(evidence, node),
         notes: forced_proof_notes(node, minority_note),
         excluded: losses

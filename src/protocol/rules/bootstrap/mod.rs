@@ -1,7 +1,7 @@
 //! Decides whether a member may be bootstrapped, and produces the proof. No other module makes this decision.
 //!
-//! A bootstrap (`--wsrep-new-cluster` or `pc.bootstrap`) overrides Galera's quorum, and every other member then adopts
-//! the bootstrapped member's state. Choosing the wrong member loses commits, and bootstrapping while a primary
+//! A bootstrap (`--wsrep-new-cluster`) overrides Galera's quorum, and every other member then adopts the
+//! bootstrapped member's state. Choosing the wrong member loses commits, and bootstrapping while a primary
 //! component exists causes a split brain.
 //!
 //! # Invariants
@@ -16,6 +16,8 @@
 //!   ahead. Only `Forced` may leave commits behind, and only on members that the operator names.
 //! - **The evidence stays true until the bootstrap.** The deciding evaluation uses [`FenceCheck::RequireFencedBy`]. A
 //!   fenced member starts `mariadbd` only on the coordinator's command, so its position cannot change afterwards.
+//! - **The release chooses the data.** The servers are stopped first, and the chosen member starts alone. Running nodes
+//!   would leave the choice to Galera's state exchange, which does not prefer the highest seqno.
 //! - **The choice is deterministic.** The rules are pure functions and break all ties, so everyone who evaluates the
 //!   same observations chooses the same member.
 //!
@@ -39,9 +41,6 @@
 //! A member that may have lost its disk blocks `every_member_seen`, unless the last view shows that it was not ahead.
 //!
 //! An upper bound on a member's position is enough for the comparison, but such a member is never chosen automatically.
-//!
-//! Other stopped members may enter the first primary view together with the chosen member. See
-//! [`crate::rules::joint_bootstrap`].
 //!
 //! # Other modules
 //!
@@ -98,7 +97,6 @@ impl BootstrapRequest {
             forced: proof.rule() == ProofRule::Forced,
             excluded: proof.excluded_members().to_vec(),
             epochs: proof.epoch_history().clone(),
-            joint_bootstrap: None,
         })
     }
 
@@ -130,7 +128,6 @@ pub struct BootstrapProof {
     rule: ProofRule,
     member: String,
     position: Option<Position>,
-    method: BootstrapMethod,
     epoch_history: EpochHistory,
     notes: Vec<ProofNote>,
     excluded: Vec<ExcludedMember>,
@@ -151,16 +148,6 @@ pub enum ProofRule {
     Forced,
 }
 
-/// The way in which the chosen member forms a new primary component.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum BootstrapMethod {
-    /// Start the stopped `mariadbd` as a new cluster, with `--wsrep-new-cluster` or in a joint bootstrap.
-    Bootstrap,
-    /// Promote a running non-primary `mariadbd` with `pc.bootstrap`, which avoids a restart and keeps its buffer pool
-    /// warm.
-    Promote,
-}
-
 impl BootstrapProof {
     pub fn rule(&self) -> ProofRule {
         self.rule
@@ -174,10 +161,6 @@ impl BootstrapProof {
     /// Returns the chosen member's position; `None` on a first deploy or when a new state UUID is forced.
     pub fn position(&self) -> Option<Position> {
         self.position
-    }
-
-    pub fn method(&self) -> BootstrapMethod {
-        self.method
     }
 
     /// Returns the epoch history that the new epoch extends. The chosen member's own copy may be less complete.

@@ -127,8 +127,7 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
         }
         PrimaryComponents::None => {}
     }
-    if let Some(members) = members_ready_for_pc_recovery(peers).filter(|members| !is_pc_recovery_stuck(peers, members))
-    {
+    if let Some(members) = members_ready_for_pc_recovery(cluster, peers) {
         return BootstrapPlan::Wait(BootstrapWaitReason::PcRecovery(members));
     }
     let stable_view_secs = match observations().filter(|o| o.is_non_primary()).count() {
@@ -144,19 +143,6 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
         Ok(proof) => BootstrapPlan::Bootstrap(proof),
         Err(refusal) => BootstrapPlan::Refuse(refusal),
     }
-}
-
-/// Returns whether all members of the saved view have been non-primary for so long that PC recovery will not complete,
-/// for example because the view included an arbitrator that has restarted with a new UUID.
-fn is_pc_recovery_stuck(peers: &[PeerStatus], members: &[String]) -> bool {
-    let observation_of =
-        |name: &String| peers.iter().find(|v| v.member.name == *name).and_then(PeerStatus::observation);
-    members.iter().all(|name| {
-        observation_of(name).is_some_and(|o| {
-            let seconds = o.supervisor.status().and_then(|s| s.view_age_secs);
-            o.is_non_primary() && seconds.is_some_and(|s| s >= STABLE_VIEW_SECS)
-        })
-    })
 }
 
 fn busy_reason(observation: &Observation, stable_view_secs: u64) -> Option<BusyMemberActivity> {
@@ -213,7 +199,7 @@ mod tests {
             }
             BootstrapPlan::Wait(reason) => format!("wait: {reason}"),
             BootstrapPlan::Refuse(refusal) => refusal.to_string(),
-            BootstrapPlan::Bootstrap(proof) => format!("bootstrap {} ({:?})", proof.member(), proof.method()),
+            BootstrapPlan::Bootstrap(proof) => format!("bootstrap {}", proof.member()),
         }
     }
 
@@ -250,28 +236,24 @@ mod tests {
             vec![member_in_view(0), member_in_view(1), member_in_view(2)]
         };
         let rows = [
-            (
-                all_non_primary(5),
-                "wait: mysql/0, mysql/1, mysql/2 are in PC recovery",
-                "Galera merges the view's members",
-            ),
-            (all_non_primary(20), "bootstrap mysql/0 (Promote)", "PC recovery is stuck"),
+            (all_non_primary(5), "wait: mysql/0 has just lost its quorum", "Galera merges the view's members"),
+            (all_non_primary(20), "bootstrap mysql/0", "Galera has not merged them"),
             (
                 vec![
-                    reachable(alive(0, 20).with_saved_view(saved_view(0, 6, &[0, 1]))),
+                    reachable(saved(0)),
+                    reachable(alive(1, 20).with_saved_view(saved_view(1, 6, &[0, 1]))),
+                    reachable(down_member(2, 9)),
+                ],
+                "bootstrap mysql/1",
+                "a running member rules out PC recovery",
+            ),
+            (
+                vec![
+                    reachable(saved(0).with(|o| o.monitoring.crashes.consecutive = 3)),
                     reachable(saved(1)),
                     reachable(down_member(2, 9)),
                 ],
-                "wait: mysql/0, mysql/1 are in PC recovery",
-                "one view member is running and the other can restart",
-            ),
-            (
-                vec![
-                    reachable(alive(0, 20).with_saved_view(saved_view(0, 6, &[0, 1]))),
-                    reachable(saved(1).with(|o| o.monitoring.crashes.consecutive = 3)),
-                    reachable(down_member(2, 9)),
-                ],
-                "bootstrap mysql/0 (Promote)",
+                "bootstrap mysql/1",
                 "a crash-looping member cannot take part in PC recovery",
             ),
             (
@@ -301,7 +283,7 @@ mod tests {
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(down_member(1, 11)), reachable(down_member(2, 10))],
-                "bootstrap mysql/1 (Bootstrap)",
+                "bootstrap mysql/1",
                 "all down",
             ),
             (
@@ -311,7 +293,7 @@ mod tests {
             ),
             (
                 vec![reachable(saved(0)), reachable(saved(1)), reachable(down_member(2, 11))],
-                "bootstrap mysql/2 (Bootstrap)",
+                "bootstrap mysql/2",
                 "no PC recovery if a member outside the view is ahead",
             ),
             (
@@ -345,12 +327,12 @@ mod tests {
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(two(1, 20)), reachable(two(2, 20))],
-                "bootstrap mysql/1 (Promote)",
+                "bootstrap mysql/1",
                 "Galera did not regain quorum",
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(alive(2, 0))],
-                "bootstrap mysql/2 (Promote)",
+                "bootstrap mysql/2",
                 "a sole survivor has no peer to merge with",
             ),
             (
@@ -412,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn promotion_waits_less_once_every_member_has_lost_quorum() {
+    fn bootstrap_waits_less_once_every_member_has_lost_quorum() {
         check_all_rows([(3, 9, true), (3, 10, false), (2, 10, true), (2, 20, false)], |(running, age, waits)| {
             let peers = [0, 1, 2].map(|n| match n < running {
                 true => reachable(non_primary_member(n, 9, 2).with_phase(SupervisorPhase::Serving).with_view_age(age)),
@@ -420,21 +402,6 @@ mod tests {
             });
             let plan = plan_bootstrap(&cluster_of_size(3), &peers);
             assert_eq!(matches!(plan, BootstrapPlan::Wait(BootstrapWaitReason::MembersBusy(_))), waits, "{plan:?}");
-        });
-    }
-
-    #[test]
-    fn pc_recovery_is_abandoned_only_after_all_members_waited() {
-        let member_in_view = |n| {
-            non_primary_member(n, 9, 3)
-                .with_saved_view(saved_view(n, 6, &[0, 1, 2]))
-                .with_phase(SupervisorPhase::Serving)
-        };
-        check_all_rows(0..3, |late| {
-            let peers = [0, 1, 2]
-                .map(|n| reachable(member_in_view(n).with_view_age(if n == late { 5 } else { STABLE_VIEW_SECS })));
-            let actual = plan_bootstrap(&cluster_of_size(3), &peers);
-            assert!(matches!(actual, BootstrapPlan::Wait(BootstrapWaitReason::PcRecovery(_))), "{late}: {actual:?}");
         });
     }
 }

@@ -22,8 +22,6 @@ pub enum BootstrapRefused {
     /// The listed members are of unknown state but show signs of life, and may be primary.
     MayBeAlive(Vec<(String, MemberBlockerOrLoss)>),
     Running(Vec<String>),
-    /// The listed members are running without quorum, in more than one component.
-    Partitioned(Vec<String>),
     /// The listed members are not fenced and could start `mariadbd` at any moment.
     NotFenced(Vec<String>),
     /// The supervisor is not running on these members, so they can neither be fenced nor recover their position.
@@ -88,11 +86,6 @@ impl fmt::Display for BootstrapRefused {
                 format_member_blockers(members)
             ),
             BootstrapRefused::Running(members) => write!(f, "mariadbd is running on {}", format_names(members)),
-            BootstrapRefused::Partitioned(members) => write!(
-                f,
-                "{} are running without quorum in separate components; repair the network so that Galera merges them",
-                format_names(members)
-            ),
             BootstrapRefused::NotFenced(members) => write!(f, "not fenced: {}", format_names(members)),
             BootstrapRefused::NoSupervisor(members) => write!(
                 f,

@@ -19,10 +19,7 @@ use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
 fn summarize(result: &Result<BootstrapProof, BootstrapRefused>) -> String {
     match result {
-        Ok(proof) => {
-            let method = if proof.method() == BootstrapMethod::Promote { ", promoted" } else { "" };
-            format!("{:?} {}{method}", proof.rule(), proof.member())
-        }
+        Ok(proof) => format!("{:?} {}", proof.rule(), proof.member()),
         Err(refusal) => format!("{refusal:?}").split(['(', ' ']).next().unwrap_or_default().to_owned(),
     }
 }
@@ -403,7 +400,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(down_member(2, 9).fenced()),
             ],
             "Running",
-            "no promotion while a Disconnected server is running",
+            "a Disconnected server must stop too",
         ),
         (
             replace_peer(same.clone(), 1, reachable(primary_member(1, 9, &[1]).fenced())),
@@ -467,17 +464,17 @@ fn every_member_seen_picks_the_most_advanced_member() {
 
 // Covers: H7, S4
 #[test]
-fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
+fn proof_holds_on_running_members_but_is_final_only_once_they_stopped() {
     let rows = [
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(live_non_primary(2, 9, &[2]))],
-            "EveryMemberSeen mysql/2, promoted",
+            "EveryMemberSeen mysql/2",
             "two are down, none ahead",
         ),
         (
             vec![reachable(down_member(0, 11)), reachable(down_member(1, 9)), reachable(live_non_primary(2, 9, &[2]))],
             "EveryMemberSeen mysql/0",
-            "a stopped member is ahead, and Galera would overwrite it after a promotion",
+            "a stopped member is ahead",
         ),
         (
             vec![
@@ -486,7 +483,7 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
                 reachable(live_non_primary(2, 9, &[0, 1, 2])),
             ],
             "EveryMemberSeen mysql/1",
-            "after a promotion, Galera could continue from a member that is behind",
+            "Galera could continue from a member that is behind",
         ),
         (
             vec![
@@ -494,8 +491,8 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
                 reachable(live_non_primary(1, 9, &[1])),
                 reachable(live_non_primary(2, 9, &[2])),
             ],
-            "Partitioned",
-            "1/1/1: no action during a network partition",
+            "EveryMemberSeen mysql/0",
+            "each member is isolated, but its agent answers",
         ),
         (
             vec![
@@ -503,8 +500,8 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
                 reachable(live_non_primary(1, 9, &[1, 2])),
                 reachable(live_non_primary(2, 9, &[1, 2])),
             ],
-            "EveryMemberSeen mysql/1, promoted",
-            "a majority has every commit of the member that is cut off",
+            "EveryMemberSeen mysql/0",
+            "all have the same commits",
         ),
         (
             vec![
@@ -512,7 +509,7 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
                 reachable(live_non_primary(1, 9, &[1, 2])),
                 reachable(live_non_primary(2, 9, &[1, 2])),
             ],
-            "Partitioned",
+            "EveryMemberSeen mysql/0",
             "the member that is cut off is ahead",
         ),
         (
@@ -526,7 +523,7 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
         ),
         (
             vec![reachable(live_non_primary(0, 9, &[0])), reachable(running(1, 9)), reachable(down_member(2, 9))],
-            "Partitioned",
+            "EveryMemberSeen mysql/0",
             "one is just starting",
         ),
         (
@@ -535,7 +532,7 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
                 reachable(live_inconsistent(1, 9)),
                 reachable(down_member(2, 9)),
             ],
-            "EveryMemberSeen mysql/0, promoted",
+            "EveryMemberSeen mysql/0",
             "an inconsistent server is running but is in no component",
         ),
     ];
@@ -548,35 +545,9 @@ fn running_member_is_promoted_in_place_unless_commits_could_be_lost() {
         reachable(live_non_primary(2, 9, &[2]).fenced_while_serving()),
     ];
     assert_eq!(summarize(&prove_fenced(&fenced)), "Running", "the running member must stop first");
-    let fenced = vec![
-        reachable(down_member(0, 9).fenced()),
-        reachable(live_inconsistent(1, 9).fenced_while_serving()),
-        reachable(live_non_primary(2, 9, &[2]).fenced_while_serving()),
-    ];
-    assert_eq!(
-        summarize(&prove_fenced(&fenced)),
-        "EveryMemberSeen mysql/2, promoted",
-        "an inconsistent server need not stop"
-    );
-    // Forcing the inconsistent member while another member is running stops both, and does not promote in place.
-    let with_inconsistent =
-        [reachable(live_non_primary(0, 9, &[0])), reachable(live_inconsistent(1, 12)), reachable(down_member(2, 9))];
-    let chosen = ForcedBootstrap { node: "mysql/1".into(), ..ForcedBootstrap::default() };
-    let forced = prove_forced(
-        &BootstrapEvidence::new(&cluster_of_size(3), &with_inconsistent, FenceCheck::AssumeFenced),
-        &chosen,
-    );
-    assert!(forced.as_ref().is_ok_and(|proof| proof.method() == BootstrapMethod::Bootstrap), "{forced:?}");
-    let fenced = vec![
-        reachable(down_member(0, 9).fenced()),
-        reachable(down_member(1, 9).fenced()),
-        reachable(live_non_primary(2, 9, &[2]).fenced_while_serving()),
-    ];
-    assert_eq!(
-        summarize(&prove_fenced(&fenced)),
-        "EveryMemberSeen mysql/2, promoted",
-        "the chosen member need not stop"
-    );
+    let survivor = live_non_primary(2, 9, &[2]).fenced_while_serving();
+    let fenced = [down_member(0, 9).fenced(), down_member(1, 9).fenced(), survivor].map(reachable);
+    assert_eq!(summarize(&prove_fenced(&fenced)), "Running", "the chosen member must stop too");
 }
 
 #[test]
@@ -933,7 +904,7 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 reachable(live_non_primary(1, 9, &[1]).with_saved_view(saved_view(1, 7, &[0, 1]))),
                 unreachable_peer(2),
             ],
-            "LastViewComplete mysql/1, promoted",
+            "LastViewComplete mysql/1",
             "the survivor of two",
         ),
         (
@@ -1077,7 +1048,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(down_member(2, 9)),
             ],
             force(1, &[]),
-            "Forced mysql/1, promoted",
+            "Forced mysql/1",
             "the chosen member is running and none is excluded",
         ),
         (
@@ -1088,7 +1059,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(1, &[2]),
             "Forced mysql/1",
-            "a promotion would let the excluded member merge",
+            "the chosen member is running and the third is excluded",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
@@ -1362,11 +1333,6 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
     let proof =
         prove_forced(&BootstrapEvidence::new(&three, &torn, FenceCheck::AssumeFenced), &force(1, &[2])).unwrap();
     assert!(proof.notes().contains(&ProofNote::DataMayBeTorn), "{proof}");
-    // A running member that excludes others is restarted under a new group name, never promoted in place.
-    let alone = [reachable(live_non_primary(0, 9, &[0])), reachable(down_member(1, 11)), unreachable_peer(2)];
-    let proof =
-        prove_forced(&BootstrapEvidence::new(&three, &alone, FenceCheck::AssumeFenced), &force(0, &[1, 2])).unwrap();
-    assert_eq!(proof.method(), BootstrapMethod::Bootstrap);
 }
 
 // An excluded member may be about to complete PC recovery, which would create a second cluster.

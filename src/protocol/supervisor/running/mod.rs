@@ -6,13 +6,11 @@
 //! | [`startup_watchdog`] | Tracks the progress of startup and of an incoming state transfer |
 //! | [`donor_watchdog`] | Detects a stalled outgoing state transfer |
 //! | `restart_decision` | Decides that the process will never serve and must be restarted |
-//! | [`promotion`] | Retries `pc.bootstrap` until the member is primary |
 //! | [`post_sync`] | Runs the steps that follow Synced |
 
 pub mod donor_watchdog;
 pub mod post_sync;
 mod progress_check;
-pub mod promotion;
 mod restart_decision;
 pub mod startup_watchdog;
 #[cfg(test)]
@@ -20,13 +18,11 @@ mod tests;
 
 use std::time::{Duration, Instant};
 
-use galera::log_markers::was_ever_primary;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use serde_json::json;
 
 use self::donor_watchdog::DonorWatchdog;
 use self::post_sync::PostSyncTracker;
-use self::promotion::PromotionTracker;
 use self::restart_decision::DISCONNECTED_TIMEOUT;
 use self::startup_watchdog::StartupWatchdog;
 use super::activity_text::ServerActivity;
@@ -91,7 +87,6 @@ pub(super) struct RunningServer {
     next_progress_check: Instant,
     pub(super) startup_watchdog: StartupWatchdog,
     pub(super) donor_watchdog: DonorWatchdog,
-    promotion: PromotionTracker,
     pub(super) post_sync: PostSyncTracker,
     pub(super) client_drain: Option<PendingClientDrain>,
     pub(super) pending_stop: Option<PendingStop>,
@@ -123,7 +118,6 @@ impl RunningServer {
             next_progress_check: now + POLL_INTERVAL,
             startup_watchdog: StartupWatchdog::new(now),
             donor_watchdog: DonorWatchdog::default(),
-            promotion: PromotionTracker::default(),
             post_sync: PostSyncTracker::new(now),
             client_drain: None,
             pending_stop: None,
@@ -135,7 +129,7 @@ impl RunningServer {
 
     pub(super) fn next_wakeup(&self) -> Instant {
         let peer_poll = self.needs_peer_poll().then(|| self.peer_poll_timer.due_at());
-        let timers = [Some(self.sql_probe_timer.due_at()), peer_poll, self.promotion.next_attempt_at()];
+        let timers = [Some(self.sql_probe_timer.due_at()), peer_poll];
         timers.into_iter().flatten().fold(self.next_progress_check, Instant::min)
     }
 
@@ -189,13 +183,6 @@ impl RunningServer {
     /// process often ignores SIGTERM.
     pub(super) fn may_ignore_sigterm(&self) -> bool {
         !self.may_have_served || self.disconnected_since.is_some()
-    }
-
-    /// Returns whether the view of a joint bootstrap has not formed on this member. A missing or corrupt `gvwstate.dat`
-    /// does not prove that, so the error log is checked too.
-    pub(super) fn is_awaiting_joint_view(&self, local: &LocalSnapshot) -> bool {
-        local.has_unused_synthetic_view
-            || local.saved_view().is_none() && !self.sql_was_open && !was_ever_primary(&local.error_log)
     }
 
     /// Returns the seconds since the view or local wsrep state last changed; `None` if the last probe got no answer.
@@ -285,8 +272,6 @@ impl Supervisor {
         if server.needs_peer_poll() && server.peer_poll_timer.start_if_due(now, POLL_INTERVAL) {
             self.commands.push(SupervisorCommand::PollPeers { causal_read: self.poll_with_causal_read });
         }
-        let (fence, is_non_primary) = (self.fence.as_ref().map(|a| &a.fence), server.non_primary_wsrep().is_some());
-        self.commands.extend(server.promotion.on_tick(fence, &self.member_state, is_non_primary, now));
         if now >= server.next_progress_check {
             server.next_progress_check =
                 now + interval(server.is_starting() && server.startup_watchdog.is_transfer_kind_pending());
@@ -329,11 +314,7 @@ impl Supervisor {
     /// Persists the primary view that this member is in, along with the facts that Galera does not keep on disk.
     pub(super) fn save_view(&mut self, local: &LocalSnapshot) {
         let Some(wsrep) = self.running_server().and_then(RunningServer::last_wsrep) else { return };
-        let next = match self.member_state.pending_epoch() {
-            Some(_) => AfterEffects::FinishPromotionIfCommitted,
-            None => AfterEffects::LogFailure,
-        };
-        self.apply(self.transitions().on_probe(&self.probe_result(wsrep, local)), next);
+        self.apply(self.transitions().on_probe(&self.probe_result(wsrep, local)), AfterEffects::LogFailure);
     }
 
     pub(super) fn probe_result<'a>(&self, wsrep: &WsrepStatus, local: &'a LocalSnapshot) -> ServerProbeResult<'a> {

@@ -135,7 +135,7 @@ impl Supervisor {
         let blocked = self.local_maintenance_block(MaintenanceGatedAction::AbortStart, local);
         let SupervisorStage::Running(server) = &mut self.stage else { return };
         let timeouts = self.settings.startup_timeouts;
-        match (server.abort_reason(&local.error_log, timeouts, self.fence.is_some(), self.now), blocked) {
+        match (server.abort_reason(&local.error_log, timeouts, self.now), blocked) {
             (None, _) => server.abort_blocked_reason = None,
             (Some(reason), None) => self.begin_stop(StopReason::Aborted(reason), self.settings.stop_timeout),
             (Some(reason), Some(blocked)) => {
@@ -158,7 +158,8 @@ impl Supervisor {
         if server.pending_stop.is_some() || self.is_shutting_down {
             return;
         }
-        if let Some(reason) = server.abort_reason_from_peers(own, peers, error_log, self.fence.is_some())
+        if let Some(reason) =
+            server.abort_reason_from_peers(&self.settings.cluster, own, peers, error_log, self.fence.is_some())
             && maintenance_block_reason(MaintenanceGatedAction::AbortStart, own, peers).is_none()
         {
             self.begin_stop(StopReason::Aborted(reason), self.settings.stop_timeout);

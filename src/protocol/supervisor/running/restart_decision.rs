@@ -16,6 +16,7 @@ use crate::rules::leave::is_primary_with_complete_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::state::MemberState;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::datadir::DatadirState;
 use crate::types::observation::{Observation, PeerStatus, StartMode, TransferStall};
 
@@ -31,13 +32,7 @@ const MAX_BLOCKED_PC_RECOVERY_POLLS: u32 = 3;
 impl RunningServer {
     /// Returns a reason to abort this `mariadbd`, based on local evidence only. `log` holds the error log lines of
     /// this process.
-    pub(super) fn abort_reason(
-        &self,
-        log: &str,
-        timeouts: WatchdogTimeouts,
-        fenced: bool,
-        now: Instant,
-    ) -> Option<RestartReason> {
+    pub(super) fn abort_reason(&self, log: &str, timeouts: WatchdogTimeouts, now: Instant) -> Option<RestartReason> {
         let log = if self.process.start_mode == StartMode::Adopted { "" } else { log };
         if self.isolated_for_shutdown {
             return Some(RestartReason::IsolatedForShutdown);
@@ -54,10 +49,6 @@ impl RunningServer {
         if let Some(line) = find_restart_required_error(log) {
             return Some(RestartReason::FatalLogLine(line.to_owned()));
         }
-        // During a joint bootstrap the coordinator owns the timeout, because a member may need a long InnoDB recovery.
-        let coordinated = self.process.start_mode.starts_from_saved_view() && fenced;
-        let timeouts =
-            if coordinated { WatchdogTimeouts { pc_recovery: timeouts.stall, ..timeouts } } else { timeouts };
         self.startup_watchdog.abort_reason(self.process.start_mode, timeouts, now)
     }
 
@@ -98,6 +89,7 @@ impl RunningServer {
     /// complete.
     pub(super) fn abort_reason_from_peers(
         &mut self,
+        cluster: &ClusterTopology,
         own: &Observation,
         peers: &[PeerStatus],
         log: &str,
@@ -108,8 +100,8 @@ impl RunningServer {
             return None;
         }
         let in_pc_recovery =
-            self.process.start_mode.starts_from_saved_view() && !fenced && is_in_primary_component(log) != Some(true);
-        let blocked = pc_recovery_abort_reason(own, peers).filter(|_| in_pc_recovery);
+            self.process.start_mode == StartMode::PcRecovery && !fenced && is_in_primary_component(log) != Some(true);
+        let blocked = pc_recovery_abort_reason(cluster, own, peers).filter(|_| in_pc_recovery);
         self.blocked_pc_recovery_polls = blocked.as_ref().map_or(0, |_| self.blocked_pc_recovery_polls + 1);
         let logged_fatal = find_quorum_failure(log).map(|line| RestartReason::FatalLogLine(line.to_owned()));
         logged_fatal.or(blocked

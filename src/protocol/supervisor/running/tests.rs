@@ -19,7 +19,7 @@ use crate::supervisor::stopping::shutdown_watchdog::KillReason;
 use crate::supervisor::tests::{PID, TIMEOUTS, TestExecutor, command_name, server_event, sql_probe};
 use crate::supervisor::transitions::stop::StopReason;
 use crate::types::datadir::FileState;
-use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, JointBootstrap, PcRecovery};
+use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, PcRecovery};
 use crate::types::observation::{
     Observation, SstProgress, SupervisedServerStatus, SupervisorPollResult, TransferStall,
 };
@@ -269,7 +269,7 @@ fn donor_without_transfer_is_restarted_after_ten_seconds() {
         for second in 0..3_u32 {
             server.record_donor_sample(script_at == Some(second), &stuck.disk, instant_at_secs(second));
         }
-        let reason = |now| server.abort_reason("", TIMEOUTS, false, now);
+        let reason = |now| server.abort_reason("", TIMEOUTS, now);
         assert_eq!(first_second_when(|now| reason(now) == Some(RestartReason::DonorWithoutTransfer)), from);
     }
 }
@@ -315,30 +315,26 @@ fn server_is_aborted_after_the_applicable_timeout() {
         server
     };
     let rows = [
-        (state_after(Join, [synced_probe()]), restart, false, None, "Synced, so the log is ignored"),
-        (state_after(Join, [non_primary_probe()]), "", false, None, "quorum may return"),
-        (state_after(Join, [inconsistent_probe()]), "", false, None, "an inconsistent member is kept for inspection"),
-        (state_after(Join, [disconnected_probe()]), "", false, Some(16), "stays disconnected"),
-        (state_after(Join, [disconnected_probe()]), gone, false, Some(0), "Galera logged a fatal disconnect"),
-        (state_after(Join, [disconnected_probe(), synced_probe()]), "", false, None, "reconnected"),
-        (state_after(Join, []), restart, false, Some(0), "failed state transfer"),
-        (state_after(Join, []), "", false, Some(601), "stalled startup"),
-        (state_after(Adopted, []), restart, false, None, "the log line may be from an earlier process"),
+        (state_after(Join, [synced_probe()]), restart, None, "Synced, so the log is ignored"),
+        (state_after(Join, [non_primary_probe()]), "", None, "quorum may return"),
+        (state_after(Join, [inconsistent_probe()]), "", None, "an inconsistent member is kept for inspection"),
+        (state_after(Join, [disconnected_probe()]), "", Some(16), "stays disconnected"),
+        (state_after(Join, [disconnected_probe()]), gone, Some(0), "Galera logged a fatal disconnect"),
+        (state_after(Join, [disconnected_probe(), synced_probe()]), "", None, "reconnected"),
+        (state_after(Join, []), restart, Some(0), "failed state transfer"),
+        (state_after(Join, []), "", Some(601), "stalled startup"),
+        (state_after(Adopted, []), restart, None, "the log line may be from an earlier process"),
         (
             RunningServer { isolated_for_shutdown: true, ..state_after(Adopted, []) },
             "",
-            false,
             Some(0),
             "isolated for a shutdown",
         ),
-        (waiting(PcRecovery), "", false, Some(61), "the other view members do not return"),
-        (waiting(PcRecovery), "", true, Some(601), "fenced: the coordinator owns the timeout"),
-        (waiting(JointBootstrap), "", false, Some(61), "joint bootstrap whose fence has ended"),
-        (waiting(JointBootstrap), "", true, Some(601), "joint bootstrap: the coordinator owns the timeout"),
-        (waiting(Join), "", true, Some(61), "a fenced joiner keeps its own timeout"),
+        (waiting(PcRecovery), "", Some(61), "the other view members do not return"),
+        (waiting(Join), "", Some(61), "no primary component accepts the joiner"),
     ];
-    check_all_rows(rows, |(server, log, fenced, from, case)| {
-        assert_eq!(first_second_when(|now| server.abort_reason(log, TIMEOUTS, fenced, now).is_some()), from, "{case}");
+    check_all_rows(rows, |(server, log, from, case)| {
+        assert_eq!(first_second_when(|now| server.abort_reason(log, TIMEOUTS, now).is_some()), from, "{case}");
     });
 }
 
@@ -432,12 +428,15 @@ fn joiner_learns_why_its_donor_is_busy() {
 
 #[test]
 fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
-    let own = running(0, 9).with_saved_view(saved_view(0, 7, &[0, 1]));
+    let own = running(0, 9).with_saved_view(saved_view(0, 7, &[0, 1])).with(|o| {
+        o.member_state.last_view.view = o.disk.saved_view.content().cloned();
+        o.member_state.record_upcoming_server_start(true);
+    });
     let peer_aborted = [
         reachable(down_member(1, 9).with(|observation| {
             observation.member_state.last_view.view = saved_view(1, 7, &[0, 1]).content().cloned()
         })),
-        unreachable_peer(2),
+        reachable(down_member(2, 9)),
     ];
     let (unreachable, serving) =
         ([unreachable_peer(1), unreachable_peer(2)], [reachable(primary_member(1, 9, &[1])), unreachable_peer(2)]);
@@ -453,7 +452,6 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
             None,
             "blocked polls are not consecutive",
         ),
-        (JointBootstrap, [&peer_aborted; 4], "", false, Some(3), "joint bootstrap whose fence has ended"),
         (PcRecovery, [&peer_aborted; 4], "", true, None, "fenced: the coordinator decides"),
         (PcRecovery, [&peer_aborted; 4], primary_log, false, None, "already primary"),
         (Join, [&peer_aborted; 4], "", false, None, "not in PC recovery"),
@@ -462,8 +460,9 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
     ];
     check_all_rows(rows, |(mode, polls, log, fenced, expected, case)| {
         let mut server = state_after(mode, []);
-        let found =
-            polls.into_iter().position(|peers| server.abort_reason_from_peers(&own, peers, log, fenced).is_some());
+        let found = polls.into_iter().position(|peers| {
+            server.abort_reason_from_peers(&crate::fixtures::cluster_of_size(3), &own, peers, log, fenced).is_some()
+        });
         assert_eq!(found.map(|before| before + 1), expected, "{case}");
     });
 }
@@ -509,7 +508,7 @@ fn hung_shutdown_is_killed_once() {
     ];
     check_all_rows(rows, |(writes_until, expected, case)| {
         let mut watchdog = state_after(Join, [synced_probe()]).shutdown_watchdog(
-            &StopReason::AbortJointBootstrap,
+            &StopReason::FenceOwnerRequest("alice".into()),
             Duration::from_secs(100),
             instant_at_secs(0),
             instant_at_secs(0),
@@ -565,22 +564,4 @@ fn catch_up_counts_as_progress_only_while_seqno_advances() {
         watchdog.record_applied_seqno(applied);
         assert_eq!(watchdog.progress_count, progress_count);
     }
-}
-
-#[test]
-fn never_primary_requires_no_view_no_sql_and_no_log_evidence() {
-    let primary = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
-    let rows = [
-        (false, false, "", true, "no evidence of a view"),
-        (true, false, "", false, "Galera saved a view"),
-        (false, true, "", false, "SQL was open"),
-        (false, false, primary, false, "the log shows a primary view"),
-    ];
-    check_all_rows(rows, |(has_saved_view, open, log, never_primary, case)| {
-        let mut local = TestExecutor::new(|_| ()).sample.local;
-        local.error_log = log.into();
-        local.disk.saved_view = if has_saved_view { saved_view(0, 7, &[0, 1]) } else { FileState::Absent };
-        let server = state_after(JointBootstrap, [sql_probed(open, None)]);
-        assert_eq!(server.is_awaiting_joint_view(&local), never_primary, "{case}");
-    });
 }

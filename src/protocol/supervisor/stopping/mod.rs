@@ -210,8 +210,7 @@ impl Supervisor {
         let is_primary = is_in_primary_component(&local.error_log).or(server.startup_watchdog.logged_primary());
         let view = local.saved_view().filter(|_| is_primary == Some(true));
         stop.joiner_view_size = view.map_or(0, |view| view.members.len());
-        // The abort of a joint bootstrap is canceled if the member is in a primary component.
-        if !server.sql_was_open && stop.joiner_view_size > 1 && stop.reason != StopReason::AbortJointBootstrap {
+        if !server.sql_was_open && stop.joiner_view_size > 1 {
             self.commands.push(SupervisorCommand::KillJoinerScripts);
         } else {
             self.prepare_stop_signal(local);
@@ -232,16 +231,8 @@ impl Supervisor {
         }
     }
 
-    /// Persists the state that must be on disk before the signal, or cancels the abort of a joint bootstrap that has
-    /// just succeeded.
+    /// Persists the state that must be on disk before the signal.
     pub(super) fn prepare_stop_signal(&mut self, local: &LocalSnapshot) {
-        let SupervisorStage::Running(server) = &mut self.stage else { return };
-        let is_cancellable =
-            |stop: &mut PendingStop| stop.reason == StopReason::AbortJointBootstrap && !stop.is_isolating;
-        if !server.is_awaiting_joint_view(local) && server.pending_stop.take_if(is_cancellable).is_some() {
-            let reason = "the joint bootstrap reached a primary component";
-            return self.log(LogEvent::info("stop.canceled", &[("reason", &reason)]));
-        }
         let Some(server) = self.running_server() else { return };
         let Some(stop) = &server.pending_stop else { return };
         let final_wsrep = match &stop.final_probe {

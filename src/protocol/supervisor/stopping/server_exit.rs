@@ -87,7 +87,7 @@ impl Supervisor {
                 return self.enter_exiting_stage(server.watchdog.deadline);
             }
             StopReason::Aborted(reason) => self.restart_backoff.on_start_aborted(reason.clone(), self.now),
-            StopReason::FenceOwnerRequest(_) | StopReason::AbortJointBootstrap | StopReason::DataAbandoned => {}
+            StopReason::FenceOwnerRequest(_) | StopReason::DataAbandoned => {}
         }
         self.recover_position();
     }

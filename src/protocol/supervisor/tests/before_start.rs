@@ -94,17 +94,6 @@ fn external_changes_are_noticed_before_each_poll() {
 }
 
 #[test]
-fn failed_adoption_is_retried_without_a_position_recovery() {
-    for (mut vm, expected) in
-        [(TestExecutor::new(|_| ()), "step.failed Exit(1)"), (TestExecutor::waiting(), "step.failed")]
-    {
-        let outcome = EffectsOutcome { error: Some("disk full".into()), ..Default::default() };
-        let next = command::AfterEffects::AdoptServer(unsupervised_server());
-        assert_eq!(vm.send(SupervisorEvent::Applied(outcome, next)), expected);
-    }
-}
-
-#[test]
 fn unchanged_decision_is_logged_once() {
     let mut vm = TestExecutor::waiting_with(|initial| initial.consecutive_crashes = 3);
     assert_eq!([vm.poll(unreachable_peers()), vm.poll(unreachable_peers())], ["start.decided", ""]);
@@ -246,7 +235,7 @@ fn most_advanced_member_coordinates_and_reports_each_result() {
         (300, ProgramExit::Done, "auto_bootstrap.succeeded auto_bootstrap.finished"),
     ] {
         vm.at(second).poll(stopped_peers());
-        let run = SupervisorCommand::RunCoordinator { members: cluster_of_size(3).members, is_retry: second > 0 };
+        let run = SupervisorCommand::RunCoordinator { members: cluster_of_size(3).members };
         assert_eq!(vm.commands.last(), Some(&run));
         assert_eq!(vm.poll(stopped_peers()), "CoordinateBootstrap", "only one coordinator runs");
         let result = AutoBootstrapResult { exit, message: format!("{exit:?}"), vetoed: false };
@@ -262,9 +251,9 @@ fn auto_bootstraps_do_not_overlap_and_each_failure_is_logged_once() {
     let results = [(Some("a"), false), (Some("a"), false), (None, false), (Some("a"), false), (Some("b"), true)];
     let outcomes = results.map(|(failure, vetoed)| {
         let is_new = attempts.record_result(failure, vetoed, instant_at_secs(0));
-        (is_new, attempts.last_attempt_failed(), (0..99).find(|n| attempts.try_start(instant_at_secs(*n))).unwrap())
+        (is_new, (0..99).find(|n| attempts.try_start(instant_at_secs(*n))).unwrap())
     });
-    assert_eq!(outcomes, [(true, true, 5), (false, true, 10), (true, false, 0), (true, true, 5), (true, true, 60)]);
+    assert_eq!(outcomes, [(true, 5), (false, 10), (true, 0), (true, 5), (true, 60)]);
     attempts.clear_failure();
-    assert!(!attempts.last_attempt_failed());
+    assert!(attempts.record_result(Some("b"), true, instant_at_secs(0)), "the next outage logs the failure again");
 }

@@ -73,7 +73,6 @@ impl TestExecutor {
         let local = LocalSnapshot {
             taken_at: "12:00".into(),
             disk: own.disk,
-            has_unused_synthetic_view: false,
             staged_state_uuid: None,
             error_log: String::new(),
             maintenance: own.maintenance,
@@ -191,7 +190,6 @@ impl TestExecutor {
             suspicion: DataSuspicion::None,
             last_run: Default::default(),
             unrecorded_bootstrap: None,
-            joint_view_unused: false,
             tables_without_files: Vec::new(),
             fingerprint: None,
         };
@@ -399,13 +397,12 @@ fn start_request(mode: RequestedStartMode) -> ControlRequest {
         forced: false,
         excluded: Vec::new(),
         epochs: epoch_history(&[(1, 0)]),
-        joint_bootstrap: None,
     };
     ControlRequest::Start { operation_id: OPERATION_ID, mode, bootstrap: Some(bootstrap) }
 }
 
-fn stop_request(only_if_non_primary: bool) -> ControlRequest {
-    ControlRequest::Stop { operation_id: OPERATION_ID, only_if_non_primary }
+fn stop_request() -> ControlRequest {
+    ControlRequest::Stop { operation_id: OPERATION_ID }
 }
 
 fn unfence_request() -> ControlRequest {

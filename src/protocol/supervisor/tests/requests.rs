@@ -38,7 +38,7 @@ fn start_permission_is_revoked_even_if_the_write_fails() {
     let mut vm = TestExecutor::waiting().fenced();
     vm.request(start_request(RequestedStartMode::Join));
     vm.failing_effect = Some("SaveFence");
-    assert_eq!(vm.request(stop_request(false)), "request.failed Refused");
+    assert_eq!(vm.request(stop_request()), "request.failed Refused");
     assert_eq!(vm.poll(serving_peers()), "");
 }
 

@@ -109,7 +109,7 @@ fn peers_abort_a_start_unless_it_is_protected_or_already_stopping() {
     let mut in_maintenance = TestExecutor::joining();
     in_maintenance.set_maintenance(true);
     let mut stopping = TestExecutor::joining().fenced();
-    stopping.request(stop_request(false));
+    stopping.request(stop_request());
     let rows =
         [(TestExecutor::joining(), "establish quorum"), (in_maintenance, "started to join"), (stopping, "alice")];
     check_all_rows(rows, |(mut vm, expected)| {
@@ -192,53 +192,6 @@ fn non_primary_member_coordinates_unless_it_is_fenced_or_stopping() {
         (stopping, ""),
     ];
     check_all_rows(rows, |(mut vm, expected)| assert_eq!(vm.at(30).poll(stopped_peers()), expected));
-}
-
-fn promoting() -> TestExecutor {
-    let mut vm = TestExecutor::non_primary().fenced();
-    vm.tick();
-    let trace = vm.request(start_request(RequestedStartMode::Promote));
-    assert_eq!(trace, "operation.start SaveFence bootstrap.started SaveState Promote InProgress");
-    assert_eq!(vm.supervisor.next_wakeup(), vm.now);
-    assert_eq!(vm.tick(), "SetPcBootstrap");
-    vm
-}
-
-#[test]
-fn promotion_is_retried_until_its_epoch_is_committed() {
-    let mut vm = promoting();
-    let refused = || Err("1210".to_owned());
-    for (result, logged, retry_at) in [(refused(), "promotion.refused", 2), (refused(), "", 4), (Ok(()), "", 6)] {
-        assert_eq!(vm.report(ServerEvent::PcBootstrapReturned(result)), logged);
-        assert_eq!(vm.probe(non_primary_wsrep()), "");
-        assert_eq!(vm.first_second_with("SetPcBootstrap"), Some(retry_at));
-    }
-    assert_eq!(vm.probe(synced_wsrep()), "view.changed SaveState promoted");
-    vm.report(ServerEvent::PcBootstrapReturned(Ok(())));
-    assert_eq!(vm.first_second_with("SetPcBootstrap"), None);
-}
-
-#[test]
-fn promotion_ends_with_its_fence_or_its_supervisor() {
-    for (result, expected) in [(Ok(()), "SaveState"), (Err("1210".to_owned()), "promotion.aborted SaveState")] {
-        let mut vm = promoting();
-        vm.report(ServerEvent::PcBootstrapReturned(result));
-        vm.request(unfence_request());
-        assert_eq!([vm.tick(), vm.tick()], [expected, ""]);
-        assert_eq!(vm.state.pending_epoch(), None);
-    }
-    let mut vm = adopted(false, |state| *state = promoting().state);
-    assert_eq!(vm.tick(), "ProbeSql PollPeers");
-    vm.probe(non_primary_wsrep());
-    assert_eq!(vm.tick(), "promotion.aborted SaveState");
-}
-
-#[test]
-fn promotion_is_not_attempted_unless_its_epoch_was_saved() {
-    let mut vm = TestExecutor::non_primary().fenced();
-    vm.failing_effect = Some("SaveState");
-    vm.request(start_request(RequestedStartMode::Promote));
-    assert_eq!(vm.first_second_with("SetPcBootstrap"), None);
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn drain_moves_the_clients_and_saves_the_leave_before_the_signal() {
     assert_eq!(vm.supervisor.phase(), SupervisorPhase::Serving);
     assert_eq!(vm.request(shutdown_request(u64::MAX)), "CancelOfflineWork leave DrainClients InProgress");
     assert_eq!(vm.supervisor.phase(), SupervisorPhase::Stopping);
-    assert_eq!(vm.request(stop_request(false)), "SaveFence StopServer InProgress", "the drain is not cut short");
+    assert_eq!(vm.request(stop_request()), "SaveFence StopServer InProgress", "the drain is not cut short");
     assert_eq!(vm.report(ServerEvent::ClientsDrained), "RunFinalProbe");
     assert_eq!(vm.finish_final_probe(synced_wsrep()), "SaveState TerminateServer mariadbd.stopping");
     vm.assert_output("TerminateServer { preserve_gvwstate: false }");
@@ -62,7 +62,7 @@ fn final_probe_decides_how_the_stop_is_recorded() {
 #[test]
 fn full_disk_does_not_prevent_a_stop() {
     let mut vm = TestExecutor::synced().fenced();
-    assert_eq!(vm.request(stop_request(false)), "SaveFence StopServer RunFinalProbe InProgress");
+    assert_eq!(vm.request(stop_request()), "SaveFence StopServer RunFinalProbe InProgress");
     assert_eq!(vm.supervisor.status().detail, "stopping mariadbd: requested by alice");
     vm.failing_effect = Some("SaveState");
     assert_eq!(vm.finish_final_probe(synced_wsrep()), "state.save_failed TerminateServer mariadbd.stopping");
@@ -104,7 +104,7 @@ fn blocked_event_loop_does_not_skip_the_isolation() {
 fn drain_takes_over_a_stop_in_progress() {
     for is_signaled in [false, true] {
         let mut vm = TestExecutor::non_primary().fenced();
-        vm.request(stop_request(false));
+        vm.request(stop_request());
         if is_signaled {
             vm.finish_final_probe(None);
         }
@@ -171,24 +171,6 @@ fn abort_is_canceled_if_the_start_succeeds_before_an_isolation() {
         }
         assert_eq!(vm.finish_final_probe(synced_wsrep()).contains("TerminateServer"), is_isolating);
         assert_eq!(vm.supervisor.phase() == SupervisorPhase::Stopping, is_isolating);
-    }
-}
-
-#[test]
-fn abort_of_a_joint_bootstrap_is_canceled_if_its_view_forms() {
-    let killed = "KillServer mariadbd.stopping";
-    for (forms, is_isolating, expected) in
-        [(false, false, killed), (true, false, "stop.canceled"), (true, true, killed)]
-    {
-        let mut vm = joiner_in_view(&[0, 1]).fenced();
-        assert_eq!(vm.request(stop_request(true)), "Refused");
-        vm.sample.local.has_unused_synthetic_view = true;
-        assert_eq!(vm.request(stop_request(true)), "StopServer RunFinalProbe InProgress");
-        vm.sample.local.has_unused_synthetic_view = !forms;
-        if is_isolating {
-            require_isolation(&mut vm);
-        }
-        assert_eq!(vm.finish_final_probe(None), expected);
     }
 }
 

@@ -1,5 +1,5 @@
-//! Transitions for requests from the owner of a member's fence (start, promote, stop, bootstrap intent), and the
-//! reasons for refusing a request.
+//! Transitions for requests from the owner of a member's fence (start, stop, bootstrap intent), and the reasons
+//! for refusing a request.
 
 use std::fmt;
 
@@ -8,10 +8,10 @@ use galera::uuid::Uuid;
 use serde_json::json;
 
 use super::stop::StopReason;
-use super::{Effect, EffectBuilder, ServerStartInputs, Transitions};
+use super::{Effect, ServerStartInputs, Transitions};
 use crate::log_event::LogEvent;
 use crate::maintenance::ActiveMaintenanceReason;
-use crate::state::{BootstrapIntent, MemberState};
+use crate::state::BootstrapIntent;
 use crate::types::epoch::Epoch;
 use crate::types::fence::{BootstrapRequest, Fence, FenceRefused, RequestedStartMode, authorize_start_under_fence};
 use crate::types::observation::{StartMode, SupervisorPhase};
@@ -25,10 +25,7 @@ pub struct RequestContext<'a> {
     pub phase: SupervisorPhase,
     /// Whether `mariadbd` is running and has not been signaled to stop.
     pub server_running: bool,
-    pub is_non_primary: bool,
     pub position_status: &'a PositionStatus,
-    /// Whether `mariadbd` is still waiting for the synthetic view of a joint bootstrap to form.
-    pub awaiting_joint_view: bool,
     /// The active maintenance that forbids the request, if any.
     pub blocking_maintenance: Option<ActiveMaintenanceReason>,
 }
@@ -40,14 +37,11 @@ pub enum RequestError {
     BlockedByMaintenance(Box<ActiveMaintenanceReason>),
     /// The request is not valid in the supervisor's current phase.
     WrongPhase,
-    /// A bootstrap or promote request came without the expected position and the proof.
+    /// A bootstrap request came without the expected position and the proof.
     MissingBootstrapRequest,
     /// The member is not at the position that the request expects. Holds the expected position (`None` for data without
     /// a position) and the actual one.
     UnexpectedPosition(Option<Position>, Box<PositionStatus>),
-    PromotionRequiresNonPrimary,
-    /// A request to abort a joint bootstrap came too late: its view has already formed.
-    JointViewAlreadyFormed,
     /// The member state cannot be read. Holds the error.
     StateUnreadable(String),
     /// Replacing the data requires that `mariadbd` is down and position recovery has finished.
@@ -77,19 +71,13 @@ impl fmt::Display for RequestError {
             }
             RequestError::WrongPhase => f.write_str("the request is not allowed in the supervisor's current phase"),
             RequestError::MissingBootstrapRequest => {
-                f.write_str("a bootstrap or promotion needs `bootstrap`, with the expected position and the proof")
+                f.write_str("a bootstrap needs `bootstrap`, with the expected position and the proof")
             }
             RequestError::UnexpectedPosition(Some(expected), actual) => {
                 write!(f, "the request expects {expected}, but this member is at {actual}")
             }
             RequestError::UnexpectedPosition(None, actual) => {
                 write!(f, "the request expects data without a position, but this member is at {actual}")
-            }
-            RequestError::PromotionRequiresNonPrimary => {
-                f.write_str("cannot promote this member: it is not, or no longer, in a non-primary component")
-            }
-            RequestError::JointViewAlreadyFormed => {
-                f.write_str("cannot abort the joint bootstrap: it has already formed its view")
             }
             RequestError::StateUnreadable(damage) => write!(f, "the member state cannot be read: {damage}"),
             RequestError::ServerNotStopped => f.write_str("mariadbd must be stopped and its position recovered first"),
@@ -112,10 +100,10 @@ impl RequestContext<'_> {
 }
 
 impl Transitions<'_> {
-    /// Handles a request from the fence's owner to join, bootstrap or promote this member. A join request has no effect
-    /// if `mariadbd` is already running.
+    /// Handles a request from the fence's owner to join or bootstrap this member. A join request has no effect if
+    /// `mariadbd` is already running.
     ///
-    /// A bootstrap or promotion is refused unless the member is at exactly the position that the coordinator expects.
+    /// A bootstrap is refused unless the member is at exactly the position that the coordinator expects.
     pub fn on_start_request(
         &self,
         context: &RequestContext,
@@ -127,11 +115,7 @@ impl Transitions<'_> {
         let consumed = authorize_start_under_fence(self.fence.as_ref(), context.operation_id, start)?;
         match (start, context.phase) {
             (RequestedStartMode::Join, SupervisorPhase::Serving | SupervisorPhase::Starting) => return Ok(Vec::new()),
-            (
-                RequestedStartMode::Join | RequestedStartMode::Bootstrap,
-                SupervisorPhase::Fenced | SupervisorPhase::Waiting,
-            )
-            | (RequestedStartMode::Promote, SupervisorPhase::Serving) => {}
+            (_, SupervisorPhase::Fenced | SupervisorPhase::Waiting) => {}
             _ => return Err(RequestError::WrongPhase),
         }
         context.check_maintenance()?;
@@ -147,41 +131,18 @@ impl Transitions<'_> {
                 Box::new(context.position_status.clone()),
             ));
         }
-        match start {
-            RequestedStartMode::Promote if context.is_non_primary => {
-                Ok(self.start_promotion(consumed, request, created_at))
-            }
-            RequestedStartMode::Promote => Err(RequestError::PromotionRequiresNonPrimary),
-            _ => {
-                // The operator who forced this bootstrap was shown the same status, and so accepted the risk.
-                let torn = matches!(
-                    context.position_status,
-                    PositionStatus::Unknown { reason: UnknownPositionReason::SstNotSynced, .. }
-                );
-                Ok(self.start_bootstrap(consumed, request, inputs, torn, created_at))
-            }
-        }
+        // The operator who forced this bootstrap was shown the same status, and so accepted the risk.
+        let torn = matches!(
+            context.position_status,
+            PositionStatus::Unknown { reason: UnknownPositionReason::SstNotSynced, .. }
+        );
+        Ok(self.start_bootstrap(consumed, request, inputs, torn, created_at))
     }
 
     /// Handles a request from the fence's owner to stop `mariadbd`. The member stays fenced.
-    ///
-    /// With `only_if_non_primary`, the request aborts a joint bootstrap, and is refused if the joint view has already
-    /// formed.
-    pub fn on_stop_request(
-        &self,
-        context: &RequestContext,
-        only_if_non_primary: bool,
-    ) -> Result<Vec<Effect>, RequestError> {
+    pub fn on_stop_request(&self, context: &RequestContext) -> Result<Vec<Effect>, RequestError> {
         let fence = self.require_fence(context.operation_id)?;
         context.check_maintenance()?;
-        if only_if_non_primary && context.server_running {
-            return match context.phase {
-                _ if !context.awaiting_joint_view => Err(RequestError::JointViewAlreadyFormed),
-                // A stop is already in progress, and continues whatever state the server is in.
-                SupervisorPhase::Stopping => Ok(Vec::new()),
-                _ => Ok(vec![Effect::StopServer(StopReason::AbortJointBootstrap)]),
-            };
-        }
         // Revoke the start permission before stopping, or the supervisor would start `mariadbd` again.
         let save_fence = Effect::SaveFence(Fence { start_allowed: false, ..fence.clone() });
         let stop =
@@ -211,8 +172,8 @@ impl Transitions<'_> {
         self.fence.as_ref().filter(|fence| fence.operation_id == operation_id).ok_or(FenceRefused::NotFenced)
     }
 
-    /// Bootstraps a new epoch on this member, alone or jointly. `torn` means that an unsynced SST may have left the
-    /// data files incomplete.
+    /// Bootstraps a new epoch on this member. `torn` means that an unsynced SST may have left the data files
+    /// incomplete.
     fn start_bootstrap(
         &self,
         fence: Fence,
@@ -221,64 +182,12 @@ impl Transitions<'_> {
         torn: bool,
         created_at: String,
     ) -> Vec<Effect> {
-        let created_at = request.joint_bootstrap.as_ref().map_or(created_at, |joint| joint.decided_at.clone());
         // Order of writes:
         // 1. The consumed fence, so that neither a retry nor a restart can bootstrap twice.
         // 2. The pending epoch in the member state.
         // 3. Galera's files. Had they changed first, a power failure could make a mere upper bound look like an
         //    exact position, and `safe_to_bootstrap` make this member look like the last to leave.
         // 4. The "started" flag in the member state, just before `mariadbd` starts.
-        let mut builder = self.prepare_pending_epoch(fence, request, inputs, torn, created_at, |_| ());
-        match request.expected_position {
-            Some(expected_position) => {
-                builder.push(Effect::WriteGrastateUuid(expected_position));
-                builder.push(Effect::SetSafeToBootstrap);
-            }
-            // Data restored from a backup has no state UUID.
-            None => builder.push(Effect::ResetStateUuid),
-        }
-        builder.push(Effect::MoveGvwstate);
-        let joint = request.joint_bootstrap.as_ref();
-        let (mode, participants) = match joint.and_then(|joint| Some((joint, joint.saved_view_for(self.member_name)?)))
-        {
-            Some((joint, view)) => {
-                builder.push(Effect::WriteJointView(view));
-                (StartMode::JointBootstrap, joint.member_names())
-            }
-            None => (StartMode::Bootstrap, Vec::new()),
-        };
-        // After this write, a crash commits the pending epoch, because the member may have been primary unobserved.
-        builder.update_state(|state| state.record_upcoming_server_start(true));
-        let options = builder.start_options(mode, request.expected_position);
-        builder.finish_with_start(options.restricted_to(participants, self.member_name))
-    }
-
-    /// Makes the member's non-primary component primary with `pc.bootstrap`, without a restart. The consumed fence and
-    /// the pending epoch are persisted first.
-    fn start_promotion(&self, fence: Fence, request: &BootstrapRequest, created_at: String) -> Vec<Effect> {
-        let operation_id = fence.operation_id;
-        let mut builder = self.prepare_pending_epoch(
-            fence,
-            request,
-            &ServerStartInputs::default(),
-            false,
-            created_at,
-            MemberState::mark_promotion_requested,
-        );
-        builder.push(Effect::Promote(operation_id));
-        builder.effects
-    }
-
-    /// Returns a builder with the first writes of a bootstrap or promotion: the consumed fence, then the pending epoch.
-    fn prepare_pending_epoch(
-        &self,
-        fence: Fence,
-        request: &BootstrapRequest,
-        inputs: &ServerStartInputs,
-        torn: bool,
-        created_at: String,
-        extra_update: impl FnOnce(&mut MemberState),
-    ) -> EffectBuilder {
         let mut builder = self.effect_builder_with_readable_state();
         builder.push(Effect::SaveFence(fence));
         let (next, epoch_history) =
@@ -288,8 +197,19 @@ impl Transitions<'_> {
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.set_pending_epoch(epoch, epoch_history, request.forced && torn);
-            extra_update(state);
         });
-        builder
+        match request.expected_position {
+            Some(expected_position) => {
+                builder.push(Effect::WriteGrastateUuid(expected_position));
+                builder.push(Effect::SetSafeToBootstrap);
+            }
+            // Data restored from a backup has no state UUID.
+            None => builder.push(Effect::ResetStateUuid),
+        }
+        builder.push(Effect::MoveGvwstate);
+        // After this write, a crash commits the pending epoch, because the member may have been primary unobserved.
+        builder.update_state(|state| state.record_upcoming_server_start(true));
+        let options = builder.start_options(StartMode::Bootstrap, request.expected_position);
+        builder.finish_with_start(options)
     }
 }

@@ -77,14 +77,6 @@ pub enum Effect {
     SetSafeToBootstrap,
     /// Moves `gvwstate.dat` away, so that Galera does not attempt PC recovery from it.
     MoveGvwstate,
-    /// Writes the synthetic view of a joint bootstrap to `gvwstate.dat`.
-    WriteJointView(SavedView),
-    /// Writes the member's last primary view to `gvwstate.dat` for PC recovery.
-    WritePcRecoveryView {
-        view: SavedView,
-        /// Whether to replace the members' gcomm UUIDs with new ones.
-        use_new_uuids: bool,
-    },
     /// Renames the data directory to keep its contents, leaving the member without data.
     QuarantineDatadir {
         /// Whether a restore has already checked that its data fits, which may be much less than this member's.
@@ -98,9 +90,6 @@ pub enum Effect {
     InstallBackup,
     StartServer(StartOptions),
     StopServer(StopReason),
-    /// Sets `pc.bootstrap` repeatedly, until the member's component is primary or the fence with this operation ID
-    /// ends.
-    Promote(Uuid),
     /// Makes the supervisor decide again, immediately, how to start `mariadbd`.
     Reevaluate,
     /// Makes this member the coordinator of a bootstrap with the given proof. The names are the reachable members to
@@ -126,30 +115,9 @@ pub struct StartOptions {
     pub group_name: Option<String>,
     /// The members for `wsrep_sst_donor`. If empty, Galera picks any donor.
     pub donors: Vec<String>,
-    /// The only members that Galera may connect to until the server has initialized its storage engines, which follows
-    /// its first primary view. Includes this member. If empty, any node may connect.
-    ///
-    /// Galera forms a saved view in two steps: gcomm declares it primary, and a state exchange then picks the position.
-    /// If a running node from an older view connects between the two, the exchange continues from *that node's*
-    /// position ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`), and the members that are ahead abort.
-    pub allowed_members: Vec<String>,
     /// Fingerprint of the data files before the start. Set only for PC recovery, where the member may turn out to be
     /// behind and request a state transfer.
     pub datadir_fingerprint: Option<DatadirFingerprint>,
-}
-
-impl StartOptions {
-    /// Returns these options with [`Self::allowed_members`] set to `members`. The others among them become the
-    /// preferred donors, because an IST from any other node would be rejected too.
-    fn restricted_to(self, members: Vec<String>, own_name: &str) -> StartOptions {
-        let mut donors: Vec<String> = members.iter().filter(|name| *name != own_name).cloned().collect();
-        if !donors.is_empty() {
-            // The empty name allows any donor as a fallback, because the option also applies to later transfers. If
-            // Galera falls back during this start, the rejected IST aborts `mariadbd`, which then joins normally.
-            donors.push(String::new());
-        }
-        StartOptions { donors, allowed_members: members, ..self }
-    }
 }
 
 /// ID and creation time for a new epoch. The caller supplies them so that transitions stay deterministic.
@@ -271,18 +239,6 @@ impl<'a> Transitions<'a> {
             .then_some(PcRecoveryBaseline { start_position, datadir_fingerprint: None })
     }
 
-    /// Handles the adoption of a `mariadbd` that was started with `--wsrep-new-cluster`. Such a process is not part of
-    /// a joint bootstrap.
-    pub fn on_bootstrap_server_adopted(&self) -> Vec<Effect> {
-        self.update_state(MemberState::clear_joint_bootstrap_membership)
-    }
-
-    /// Resolves the pending epoch once the supervisor stops retrying `pc.bootstrap`. The member may have been primary
-    /// briefly without a probe seeing it.
-    pub fn on_promotion_ended(&self, saved_view: Option<&SavedView>) -> Vec<Effect> {
-        self.update_state(|state| state.resolve_pending_epoch(saved_view))
-    }
-
     /// Applies `update` to the member state and returns the effect that saves it. Returns no effect if nothing changed
     /// or the state is unreadable.
     pub fn update_state(&self, update: impl FnOnce(&mut MemberState)) -> Vec<Effect> {
@@ -299,9 +255,7 @@ impl<'a> Transitions<'a> {
 
     /// Updates the member state from an inspection of the data directory and error log while `mariadbd` is down.
     ///
-    /// Resolves any pending epoch, and records an epoch for a manual bootstrap that the supervisor missed. If a joint
-    /// bootstrap never formed its view, the fence is then reset so that the coordinator can retry. The fence is written
-    /// last, so a retry is only possible once the old pending epoch is gone.
+    /// Resolves any pending epoch, and records an epoch for a manual bootstrap that the supervisor missed.
     pub fn on_position_recovered(
         &self,
         inspection: &DatadirInspection,
@@ -327,18 +281,12 @@ impl<'a> Transitions<'a> {
             if let Some(fingerprint) = inspection.fingerprint {
                 state.refresh_join_fingerprint_after_recovery(fingerprint);
             }
-            if inspection.last_run.bootstrap_unrecorded {
-                state.clear_joint_bootstrap_membership();
-            }
             if inspection.last_run.bootstrapped && inspection.unrecorded_bootstrap.is_none() {
                 state.mark_pid_recorded(inspection.last_run.pid);
             }
-            match inspection.joint_view_unused {
-                true => state.abandon_joint_bootstrap(),
-                false => state.resolve_pending_epoch(saved_view.content()),
-            }
+            state.resolve_pending_epoch(saved_view.content());
         });
-        // A view that matched a bootstrap intent is already recorded, and is not a manual bootstrap.
+        // The view of the supervisor's own PC recovery has just been recorded, and is not a manual bootstrap.
         let already_recorded =
             saved_view.content().is_some_and(|view| builder.state.origin.recorded_view == Some(view.id()));
         if let (Some(logged_position), Some(position), false) =
@@ -359,9 +307,6 @@ impl<'a> Transitions<'a> {
             builder.update_state(|state| {
                 state.record_manual_bootstrap(epoch, inspection.last_run.pid, saved_view.content())
             });
-        }
-        if let Some(fence) = self.fence.as_ref().filter(|_| inspection.joint_view_unused) {
-            builder.push(Effect::SaveFence(fence.with_start_permission_revoked(true)));
         }
         builder.effects
     }
@@ -468,7 +413,6 @@ impl EffectBuilder {
             position,
             group_name: self.state.epoch_history_with_pending().group_name().map(str::to_owned),
             donors: Vec::new(),
-            allowed_members: Vec::new(),
             datadir_fingerprint: None,
         }
     }

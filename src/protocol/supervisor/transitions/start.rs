@@ -10,24 +10,17 @@ use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::donor_selection::{DonorSelection, select_donors};
 use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::start_decision::{NonPrimaryDecision, StartDecision};
-use crate::state::{BootstrapIntent, BootstrapProgress, MemberState};
+use crate::state::{BootstrapProgress, MemberState};
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::cluster_topology::join_names;
 use crate::types::epoch::EpochHistory;
-use crate::types::joint_bootstrap_plan::JointBootstrap;
 use crate::types::observation::{PeerStatus, StartMode};
 
 impl StartDecision {
     /// Returns whether carrying out this decision starts `mariadbd`, provided that the fence and maintenance mode allow
     /// it.
     pub fn starts_server(&self) -> bool {
-        matches!(
-            self,
-            StartDecision::Join { .. }
-                | StartDecision::JoinJointBootstrap(_)
-                | StartDecision::PcRecovery { .. }
-                | StartDecision::FirstDeploy(_)
-        )
+        matches!(self, StartDecision::Join { .. } | StartDecision::PcRecovery { .. } | StartDecision::FirstDeploy(_))
     }
 }
 
@@ -47,10 +40,7 @@ impl Transitions<'_> {
             StartDecision::Join { reason: allowed, epochs: epoch_history, .. } => {
                 self.start_join(allowed, epoch_history, inputs, peers)
             }
-            StartDecision::JoinJointBootstrap(intent) => self.start_joint_participant(intent, inputs),
-            StartDecision::PcRecovery { members, use_new_uuids } => {
-                self.start_pc_recovery(members, *use_new_uuids, inputs)
-            }
+            StartDecision::PcRecovery { .. } => self.start_pc_recovery(inputs),
             StartDecision::FirstDeploy(proof) => self.start_first_bootstrap(proof, inputs),
             StartDecision::Coordinate(proof) => coordinate_bootstrap(proof, peers),
         }
@@ -135,26 +125,17 @@ impl Transitions<'_> {
     }
 
     /// Starts `mariadbd` with its saved view for PC recovery.
-    /// [`check_pc_recovery`](crate::rules::pc_recovery::check_pc_recovery) decides whether the view needs new gcomm
-    /// UUIDs. New UUIDs mean that a stale node may reconnect, so connections are then limited to the view's `members`.
-    fn start_pc_recovery(&self, members: &[String], use_new_uuids: bool, inputs: &ServerStartInputs) -> Vec<Effect> {
+    fn start_pc_recovery(&self, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.record_upcoming_server_start(true);
         });
         builder.write_grastate_position(inputs.position);
-        // Rewrite the view even if the UUIDs are kept: an earlier attempt may have replaced them.
-        inputs
-            .saved_view
-            .cloned()
-            .into_iter()
-            .for_each(|view| builder.push(Effect::WritePcRecoveryView { view, use_new_uuids }));
         let options = StartOptions {
             datadir_fingerprint: inputs.datadir_fingerprint,
             ..builder.start_options(StartMode::PcRecovery, inputs.position)
         };
-        let options = if use_new_uuids { options.restricted_to(members.to_vec(), self.member_name) } else { options };
         builder.finish_with_start(options)
     }
 
@@ -175,29 +156,6 @@ impl Transitions<'_> {
         builder.push(Effect::MoveGvwstate);
         let options = builder.start_options(StartMode::Bootstrap, inputs.position);
         builder.finish_with_start(options)
-    }
-
-    /// Starts `mariadbd` as a participant in another member's joint bootstrap.
-    ///
-    /// The start is recorded as a pending join, because it passed the join rule and a state transfer may overwrite the
-    /// data.
-    fn start_joint_participant(&self, intent: &BootstrapIntent, inputs: &ServerStartInputs) -> Vec<Effect> {
-        let mut builder = self.effect_builder();
-        let joint_view = intent.participation.offer().and_then(|joint| joint.saved_view_for(self.member_name));
-        // Keep the current history. The new epoch is adopted only once its view has formed.
-        let epoch_history = self.state.epoch_history.clone();
-        builder.update_state(|state| {
-            inputs.preserve_in_state(state);
-            state.record_join_start(inputs.position, &epoch_history, inputs.datadir_fingerprint, inputs.boot_id);
-            state.record_upcoming_joint_start(intent);
-        });
-        builder.write_grastate_position(inputs.position);
-        builder.push(Effect::MoveGvwstate);
-        joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
-        let group_name = intent.epoch_history.group_name().map(str::to_owned);
-        let options = StartOptions { group_name, ..builder.start_options(StartMode::JointBootstrap, inputs.position) };
-        let participants = intent.participation.offer().map(JointBootstrap::member_names).unwrap_or_default();
-        builder.finish_with_start(options.restricted_to(participants, self.member_name))
     }
 }
 

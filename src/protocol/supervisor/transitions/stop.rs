@@ -6,7 +6,6 @@ use galera::wsrep::WsrepClusterStatus;
 use super::{Effect, ServerProbeResult, ServerStartInputs, Transitions};
 use crate::state::{CleanShutdown, UnsyncedSst};
 use crate::supervisor::running::startup_watchdog::RestartReason;
-use crate::types::fence::Fence;
 use crate::types::observation::StartMode;
 
 /// The reason why the supervisor stops a running `mariadbd`.
@@ -18,9 +17,6 @@ pub enum StopReason {
     /// The named fence owner requested the stop. The member stays fenced.
     #[displaydoc("requested by {0}")]
     FenceOwnerRequest(String),
-    /// The coordinator aborts a joint bootstrap. The stop is canceled if the joint view forms in the meantime.
-    #[displaydoc("the joint bootstrap did not form its view")]
-    AbortJointBootstrap,
     /// An operator abandons the member's data.
     #[displaydoc("an operator is abandoning this member's data")]
     DataAbandoned,
@@ -123,10 +119,6 @@ impl Transitions<'_> {
     /// Returns the effects that follow any exit of `mariadbd`, requested or not.
     pub fn on_exit(&self, exit: &ServerExit) -> Vec<Effect> {
         let mut builder = self.effect_builder();
-        // Write the fence first, so that the operation cannot start `mariadbd` again even if a later write fails.
-        if let (Some(StopReason::AbortJointBootstrap), Some(fence)) = (exit.stop_reason, &self.fence) {
-            builder.push(Effect::SaveFence(fence.with_start_permission_revoked(false)));
-        }
         builder.update_state(|state| {
             state.record_sst_overwrite(exit.sst);
             if exit.rejected_as_ahead {
@@ -138,9 +130,9 @@ impl Transitions<'_> {
         });
         // An aborted start from a saved view is not repeated: copy the view to the member state, then move the file
         // away. An adopted process gets one more attempt with the view, because its peers may have been started in
-        // another mode. An unused joint view (not passed in `saved_view`) stays, as evidence that it never formed.
+        // another mode.
         if matches!(exit.stop_reason, Some(StopReason::Aborted(_)))
-            && exit.start_mode.starts_from_saved_view()
+            && exit.start_mode == StartMode::PcRecovery
             && exit.saved_view.is_some()
         {
             builder.update_state(|state| {
@@ -150,17 +142,5 @@ impl Transitions<'_> {
             builder.push(Effect::MoveGvwstate);
         }
         builder.effects
-    }
-}
-
-impl Fence {
-    /// Returns this fence with its start permission revoked. With `allow_bootstrap_retry`, the operation may also
-    /// bootstrap the member again; that is only safe if the earlier attempt never formed a primary component.
-    pub fn with_start_permission_revoked(&self, allow_bootstrap_retry: bool) -> Fence {
-        Fence {
-            start_allowed: false,
-            bootstrap_consumed: self.bootstrap_consumed && !allow_bootstrap_retry,
-            ..self.clone()
-        }
     }
 }

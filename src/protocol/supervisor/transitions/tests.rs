@@ -20,13 +20,11 @@ use crate::rules::position::LastRunEvidence;
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
 use crate::rules::start_decision::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
 use crate::state::{
-    BootstrapIntent, CleanShutdown, JointParticipation, MemberNameAndInstanceId, PendingEpoch, PendingJoin,
-    SyncedMemberSnapshot,
+    BootstrapIntent, CleanShutdown, MemberNameAndInstanceId, PendingEpoch, PendingJoin, SyncedMemberSnapshot,
 };
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::epoch::EpochHistory;
 use crate::types::fence::{BootstrapRequest, FenceRefused, RequestedStartMode};
-use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::SupervisorPhase;
 use crate::types::position_status::UnknownPositionReason;
@@ -52,25 +50,6 @@ fn pending_epoch_state(started: bool) -> MemberState {
     modified(base_state(), |m| {
         let epoch = m.epoch_history.next_epoch(NEW_EPOCH, STATE_UUID, 9, "mysql/0");
         m.bootstrap.progress = BootstrapProgress::new(Some(PendingEpoch { epoch, torn_data_accepted: false }), started);
-    })
-}
-
-/// The state of a member that was started as a participant in the joint bootstrap of [`NEW_EPOCH`].
-fn joint_participant_state() -> MemberState {
-    let joint = JointParticipation::Offered(JointBootstrap {
-        operation_id: OPERATION_ID,
-        decided_at: String::new(),
-        view_members: Vec::new(),
-    });
-    let bootstrap_member = MemberNameAndInstanceId { name: "mysql/1".into(), instance_id: String::new() };
-    modified(base_state(), |m| {
-        m.record_upcoming_joint_start(&BootstrapIntent {
-            epoch_id: NEW_EPOCH,
-            bootstrap_member,
-            promoted_gcomm_uuid: None,
-            epoch_history: EpochHistory::default(),
-            participation: joint,
-        })
     })
 }
 
@@ -103,15 +82,7 @@ fn fenced(member_state: &MemberState, used: bool) -> Transitions<'_> {
 fn request_context(phase: SupervisorPhase, position_status: &PositionStatus) -> RequestContext<'_> {
     let server_running =
         matches!(phase, SupervisorPhase::Starting | SupervisorPhase::Serving | SupervisorPhase::Stopping);
-    RequestContext {
-        operation_id: OPERATION_ID,
-        phase,
-        server_running,
-        is_non_primary: server_running,
-        position_status,
-        awaiting_joint_view: false,
-        blocking_maintenance: None,
-    }
+    RequestContext { operation_id: OPERATION_ID, phase, server_running, position_status, blocking_maintenance: None }
 }
 
 fn saved_view(members: &[u32]) -> SavedView {
@@ -131,7 +102,7 @@ fn join_decision(allowed: JoinAllowed) -> StartDecision {
 }
 
 fn bootstrap_request(expect: Option<u64>, forced: bool) -> BootstrapRequest {
-    let (proof, excluded, epochs, joint) = Default::default();
+    let (proof, excluded, epochs) = Default::default();
     BootstrapRequest {
         epoch_id: NEW_EPOCH,
         expected_position: expect.map(position_at),
@@ -139,38 +110,24 @@ fn bootstrap_request(expect: Option<u64>, forced: bool) -> BootstrapRequest {
         forced,
         excluded,
         epochs,
-        joint_bootstrap: joint,
     }
 }
 
-fn joint_bootstrap_intent() -> BootstrapIntent {
-    let participants = [0, 1].map(|n| JointViewMember { member: member(n).name, gcomm_uuid: gcomm_uuid(n) }).to_vec();
-    let joint = JointParticipation::Offered(JointBootstrap {
-        operation_id: OPERATION_ID,
-        decided_at: "dawn".into(),
-        view_members: participants,
-    });
+fn bootstrap_intent() -> BootstrapIntent {
     let bootstrap_member = MemberNameAndInstanceId { name: member(1).name, instance_id: member(1).id };
-    BootstrapIntent {
-        epoch_id: NEW_EPOCH,
-        bootstrap_member,
-        promoted_gcomm_uuid: None,
-        epoch_history: epoch_history(&[(1, 0), (2, 9)]),
-        participation: joint,
-    }
+    BootstrapIntent { epoch_id: NEW_EPOCH, bootstrap_member }
 }
 
 fn inspection(change: impl FnOnce(&mut DatadirInspection)) -> DatadirInspection {
     let (position_status, suspicion, last_run) =
         (down_member(0, 9).position_status, DataSuspicion::None, LastRunEvidence::default());
-    let (unrecorded_bootstrap, joint_view_unused, tables_without_files, fingerprint) = Default::default();
+    let (unrecorded_bootstrap, tables_without_files, fingerprint) = Default::default();
     modified(
         DatadirInspection {
             position_status,
             suspicion,
             last_run,
             unrecorded_bootstrap,
-            joint_view_unused,
             tables_without_files,
             fingerprint,
         },
@@ -241,7 +198,7 @@ fn start_saves_state_first_and_launches_mariadbd_last() {
         datadir_fingerprint: Some(DatadirFingerprint(1)),
         ..data
     };
-    let pc_recovery = StartDecision::PcRecovery { members: Vec::new(), use_new_uuids: false };
+    let pc_recovery = StartDecision::PcRecovery { members: Vec::new() };
     let ahead = JoinRefused::AheadOfCluster { position, extra_commits: 2, diverged_at: 7 };
     // The boolean says whether a fenced member has the same effects. If false, a fenced member does nothing.
     let rows = [
@@ -267,19 +224,10 @@ fn start_saves_state_first_and_launches_mariadbd_last() {
             "data that the cluster may lack is quarantined",
         ),
         (
-            StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent())),
-            data,
-            true,
-            "[bootstrap.intents join.pending] WriteGrastateUuid MoveGvwstate WriteJointView \
-             Start(JointBootstrap)",
-            "the old view is moved before the joint view is written",
-        ),
-        (
             pc_recovery.clone(),
             crashed,
             false,
-            "[bootstrap.is_started data.durable_position last_view.view] WriteGrastateUuid \
-             WritePcRecoveryView Start(PcRecovery)",
+            "[bootstrap.is_started data.durable_position last_view.view] WriteGrastateUuid Start(PcRecovery)",
             "the flag distinguishes PC recovery from a manual bootstrap",
         ),
         (
@@ -345,74 +293,6 @@ fn start_saves_state_first_and_launches_mariadbd_last() {
 }
 
 #[test]
-fn joint_bootstrap_and_pc_recovery_have_distinct_start_modes() {
-    let (member_state, view, status) = (base_state(), saved_view(&[0, 1]), down_member(0, 9).position_status);
-    let inputs =
-        ServerStartInputs { position: Some(position_at(9)), saved_view: Some(&view), ..ServerStartInputs::default() };
-    let decide = |decision| unfenced(&member_state).on_start_decision(&decision, &inputs, &[]);
-    let bootstrap = |joint_bootstrap| {
-        let context = request_context(SupervisorPhase::Fenced, &status);
-        let request = BootstrapRequest { joint_bootstrap, ..bootstrap_request(Some(9), false) };
-        fenced(&member_state, false)
-            .on_start_request(&context, RequestedStartMode::Bootstrap, Some(&request), &inputs, String::new())
-            .unwrap()
-    };
-    let participant = StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent()));
-    let pc_recovery = StartDecision::PcRecovery { members: Vec::new(), use_new_uuids: false };
-    let rows = [
-        (
-            bootstrap(joint_bootstrap_intent().participation.offer().cloned()),
-            StartMode::JointBootstrap,
-            true,
-            "bootstrapped member",
-        ),
-        (decide(participant), StartMode::JointBootstrap, true, "participant"),
-        (decide(pc_recovery), StartMode::PcRecovery, true, "PC recovery"),
-        (bootstrap(None), StartMode::Bootstrap, false, "bootstrap without participants"),
-    ];
-    check_all_rows(rows, |(effects, expected, from_saved_view, case)| {
-        let mode = start_options(&effects).mode;
-        assert_eq!((mode, mode.starts_from_saved_view()), (expected, from_saved_view), "{case}");
-    });
-    assert_eq!(serde_json::to_value(StartMode::JointBootstrap).unwrap(), "joint_bootstrap");
-}
-
-// Covers: T2
-#[test]
-fn start_from_a_synthetic_view_allows_only_its_members() {
-    let (member_state, status, view) = (base_state(), down_member(0, 9).position_status, saved_view(&[0, 1]));
-    let inputs =
-        ServerStartInputs { position: Some(position_at(9)), saved_view: Some(&view), ..ServerStartInputs::default() };
-    let decide = |decision| unfenced(&member_state).on_start_decision(&decision, &inputs, &[]);
-    let pc_recovery = |members: &[u32], use_new_uuids| {
-        decide(StartDecision::PcRecovery { members: members.iter().map(|n| member(*n).name).collect(), use_new_uuids })
-    };
-    let bootstrap = |joint_bootstrap| {
-        let context = request_context(SupervisorPhase::Fenced, &status);
-        let request = BootstrapRequest { joint_bootstrap, ..bootstrap_request(Some(9), false) };
-        fenced(&member_state, false)
-            .on_start_request(&context, RequestedStartMode::Bootstrap, Some(&request), &inputs, String::new())
-            .unwrap()
-    };
-    let joint = joint_bootstrap_intent().participation.offer().cloned();
-    let participant = StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent()));
-    let rows = [
-        (pc_recovery(&[0, 1], true), "mysql/0,mysql/1", &["mysql/1", ""][..], "a stale node may reconnect"),
-        (pc_recovery(&[0], true), "mysql/0", &[], "a single-member view has no donor"),
-        (pc_recovery(&[0, 1], false), "", &[], "PC recovery with the old UUIDs"),
-        (bootstrap(joint), "mysql/0,mysql/1", &["mysql/1", ""], "jointly bootstrapped member"),
-        (decide(participant), "mysql/0,mysql/1", &["mysql/1", ""], "participant"),
-        (bootstrap(None), "", &[], "a member that bootstraps alone is primary before any state exchange"),
-        (decide(join_decision(JoinAllowed::NoData)), "", &[], "joiner"),
-    ];
-    check_all_rows(rows, |(effects, allowed_members, donors, case)| {
-        let options = start_options(&effects);
-        assert_eq!(options.allowed_members.join(","), allowed_members, "{case}");
-        assert_eq!(options.donors, donors, "{case}");
-    });
-}
-
-#[test]
 fn joiner_names_donors_when_some_are_unsuitable() {
     let donor = |n| primary_member(n, 9, &[1, 2]);
     let lacking = donor(2).with(|observation| observation.missing_tables = vec!["a.b".into()]);
@@ -463,7 +343,7 @@ fn start_without_a_new_epoch_is_pc_recovery() {
 // `safe_to_bootstrap`, or the member would look like the last to leave.
 #[test]
 fn start_request_is_consumed_before_any_other_effect() {
-    use RequestedStartMode::{Bootstrap, Join, Promote};
+    use RequestedStartMode::{Bootstrap, Join};
     let (member_state, nine, bound) =
         (base_state(), down_member(0, 9).position_status, down_member(0, 9).with_upper_bound_only().position_status);
     let torn = PositionStatus::unknown(UnknownPositionReason::SstNotSynced, "");
@@ -472,10 +352,6 @@ fn start_request_is_consumed_before_any_other_effect() {
         || request_context(SupervisorPhase::Serving, &nine),
     );
     let (proven, forced) = (|at| Some(bootstrap_request(at, false)), |at| Some(bootstrap_request(at, true)));
-    let joint = Some(BootstrapRequest {
-        joint_bootstrap: joint_bootstrap_intent().participation.offer().cloned(),
-        ..bootstrap_request(Some(9), false)
-    });
     let unexpected_position = |expect, position_status: &PositionStatus| {
         Err(RequestError::UnexpectedPosition(expect, position_status.clone().into()))
     };
@@ -500,16 +376,6 @@ fn start_request_is_consumed_before_any_other_effect() {
             "maintenance mode",
         ),
         (Bootstrap, waiting(&nine), proven(Some(9)), Ok(alone), "at the proven position"),
-        (
-            Bootstrap,
-            waiting(&nine),
-            joint,
-            Ok(
-                "SaveFence Log [bootstrap.pending_epoch] WriteGrastateUuid SetSafeToBootstrap MoveGvwstate WriteJointView \
-             [bootstrap.is_started] Start(JointBootstrap)",
-            ),
-            "joint bootstrap",
-        ),
         (Bootstrap, running(), proven(Some(9)), Err(RequestError::WrongPhase), "mariadbd is running"),
         (Bootstrap, waiting(&nine), None, Err(RequestError::MissingBootstrapRequest), "no position or proof"),
         (
@@ -536,20 +402,6 @@ fn start_request_is_consumed_before_any_other_effect() {
              [bootstrap.is_started] Start(Bootstrap)"),
             "an operator accepts possibly torn data",
         ),
-        (
-            Promote,
-            running(),
-            proven(Some(9)),
-            Ok("SaveFence Log [bootstrap.is_started bootstrap.pending_epoch] Promote"),
-            "the promotion can take effect immediately",
-        ),
-        (
-            Promote,
-            RequestContext { is_non_primary: false, ..running() },
-            proven(Some(9)),
-            Err(RequestError::PromotionRequiresNonPrimary),
-            "quorum is back",
-        ),
     ];
     check_all_rows(rows, |(start, context, request, expected, case)| {
         let effects = fenced(&member_state, false).on_start_request(
@@ -564,13 +416,9 @@ fn start_request_is_consumed_before_any_other_effect() {
             expected.map(str::to_owned),
             "{case}"
         );
-        if let (Ok(effects), Some(request)) = (effects, request) {
+        if let (Ok(effects), Some(_)) = (effects, request) {
             assert_eq!(effects[0], Effect::SaveFence(fence(true, true)), "{case}");
-            assert_eq!(
-                final_state(&effects).pending_epoch().unwrap().created_at,
-                request.joint_bootstrap.map_or(epoch_stamp().created_at, |all| all.decided_at),
-                "{case}"
-            );
+            assert_eq!(final_state(&effects).pending_epoch().unwrap().created_at, epoch_stamp().created_at, "{case}");
         }
     });
 }
@@ -578,39 +426,20 @@ fn start_request_is_consumed_before_any_other_effect() {
 #[test]
 fn stop_request_first_revokes_permission_to_start() {
     let nine = down_member(0, 9).position_status;
-    let context = |phase, awaiting_joint_view| RequestContext { awaiting_joint_view, ..request_context(phase, &nine) };
+    let context = |phase| request_context(phase, &nine);
     let (save_fence, stop) =
         (|| Effect::SaveFence(fence(false, true)), Effect::StopServer(StopReason::FenceOwnerRequest("alice".into())));
     let rows = [
+        (context(SupervisorPhase::Serving), Ok(vec![save_fence(), stop]), "or the supervisor would restart mariadbd"),
+        (context(SupervisorPhase::Fenced), Ok(vec![save_fence()]), "mariadbd is already down"),
         (
-            context(SupervisorPhase::Serving, false),
-            false,
-            Ok(vec![save_fence(), stop]),
-            "otherwise the supervisor would restart mariadbd",
-        ),
-        (context(SupervisorPhase::Fenced, false), true, Ok(vec![save_fence()]), "mariadbd is already down"),
-        (
-            context(SupervisorPhase::Starting, true),
-            true,
-            Ok(vec![Effect::StopServer(StopReason::AbortJointBootstrap)]),
-            "the joint view has not formed",
-        ),
-        (context(SupervisorPhase::Stopping, true), true, Ok(vec![]), "repeated request"),
-        (
-            context(SupervisorPhase::Starting, false),
-            true,
-            Err(RequestError::JointViewAlreadyFormed),
-            "the member may already be serving",
-        ),
-        (
-            RequestContext { operation_id: NEW_EPOCH, ..context(SupervisorPhase::Serving, false) },
-            false,
+            RequestContext { operation_id: NEW_EPOCH, ..context(SupervisorPhase::Serving) },
             Err(FenceRefused::NotFenced.into()),
             "another operation",
         ),
     ];
-    check_all_rows(rows, |(context, only_if_non_primary, expected, case)| {
-        assert_eq!(fenced(&base_state(), true).on_stop_request(&context, only_if_non_primary), expected, "{case}");
+    check_all_rows(rows, |(context, expected, case)| {
+        assert_eq!(fenced(&base_state(), true).on_stop_request(&context), expected, "{case}");
     });
 }
 
@@ -618,15 +447,13 @@ fn stop_request_first_revokes_permission_to_start() {
 fn unreadable_state_rejects_intents_and_is_overwritten_only_by_rebuild() {
     let torn = MemberState::unreadable("torn".into());
     assert_eq!(
-        final_state(
-            &fenced(&base_state(), false).on_bootstrap_intent(OPERATION_ID, &joint_bootstrap_intent()).unwrap()
-        )
-        .bootstrap
-        .intents,
-        [joint_bootstrap_intent()]
+        final_state(&fenced(&base_state(), false).on_bootstrap_intent(OPERATION_ID, &bootstrap_intent()).unwrap())
+            .bootstrap
+            .intents,
+        [bootstrap_intent()]
     );
     assert_eq!(
-        fenced(&torn, false).on_bootstrap_intent(OPERATION_ID, &joint_bootstrap_intent()),
+        fenced(&torn, false).on_bootstrap_intent(OPERATION_ID, &bootstrap_intent()),
         Err(RequestError::StateUnreadable("torn".into()))
     );
     assert!(unfenced(&torn).update_state(MemberState::record_graceful_leave).is_empty());
@@ -641,7 +468,6 @@ fn unreadable_state_rejects_intents_and_is_overwritten_only_by_rebuild() {
 fn state_transfer_progress_is_persisted_during_startup() {
     let (quiet, alone, pair) = (JoinProgressSample::default(), saved_view(&[0]), saved_view(&[0, 1]));
     let within = |view| JoinProgressSample { saved_view: Some(view), ..quiet };
-    let participant = || modified(joining_state(), |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()));
     let requests_transfer =
         Some(PcRecoveryBaseline { start_position: Some(position_at(9)), datadir_fingerprint: None });
     let rows = [
@@ -660,9 +486,9 @@ fn state_transfer_progress_is_persisted_during_startup() {
         ),
         (joining_state(), JoinProgressSample { is_ist: true, ..quiet }, "[join.pending]", "an IST keeps the data"),
         (joining_state(), within(&pair), "[origin.recorded_gcomm_uuid]", "the member entered the component"),
-        (participant(), within(&alone), "", "the member is still alone"),
+        (joining_state(), within(&alone), "", "the member is still alone"),
         (
-            modified(participant(), |m| m.origin.recorded_gcomm_uuid = Some(gcomm_uuid(0))),
+            modified(joining_state(), |m| m.origin.recorded_gcomm_uuid = Some(gcomm_uuid(0))),
             within(&pair),
             "",
             "recorded once per group connection",
@@ -711,10 +537,6 @@ fn probe_persists_what_galera_does_not() {
             ServerProbeResult { local_state, is_primary, gcomm_uuid: None, saved_view: Some(&view), sst: None };
         assert_eq!(describe_effects(&member_state, &unfenced(&member_state).on_probe(&snapshot)), expected, "{case}");
     });
-    assert!(
-        final_state(&unfenced(&pending_epoch_state(true)).on_promotion_ended(None)).epoch_history.contains(NEW_EPOCH),
-        "the member may have been primary between probes"
-    );
 }
 
 #[test]
@@ -775,30 +597,8 @@ fn position_recovery_findings_are_persisted() {
             "[bootstrap.is_started bootstrap.pending_epoch data.epoch_id epoch_history]",
             "the member may have been primary",
         ),
-        (
-            pending_epoch_state(true),
-            inspection(|f| f.joint_view_unused = true),
-            false,
-            "[bootstrap.is_started bootstrap.pending_epoch] SaveFence",
-            "the epoch is dropped before a retry is allowed",
-        ),
         (base_state(), inspection(first), false, "[origin.recorded_pid]", "the next run may be missing from the log"),
         (base_state(), inspection(|f| f.last_run.pid = Some(7)), false, "", "the last run did not bootstrap"),
-        (joint_participant_state(), inspection(|_| ()), false, "", "the joint view may have formed"),
-        (
-            joint_participant_state(),
-            inspection(|f| f.joint_view_unused = true),
-            false,
-            "[bootstrap.intents] SaveFence",
-            "the joint view never formed",
-        ),
-        (
-            joint_participant_state(),
-            inspection(|f| f.last_run.bootstrap_unrecorded = true),
-            false,
-            "[bootstrap.intents]",
-            "manual bootstrap with the joint view's gcomm UUID",
-        ),
         (
             joining_state(),
             manual(),
@@ -834,11 +634,6 @@ fn position_recovery_findings_are_persisted() {
     });
     let recover =
         |inspected| fenced(&base_state(), true).on_position_recovered(&inspected, &FileState::Absent, epoch_stamp());
-    assert_eq!(
-        recover(inspection(|f| f.joint_view_unused = true)),
-        [Effect::SaveFence(fence(false, false))],
-        "the operation may bootstrap again"
-    );
     let new = final_state(&recover(manual())).epoch_history.latest().cloned().unwrap();
     assert_eq!(
         (new.start_seqno, new.created_at, new.proof),
@@ -922,10 +717,7 @@ fn exit_effects_depend_on_stop_reason() {
         clean_shutdown: None,
         saved_view: Some(&view),
     };
-    let (aborted, joint_aborted) = (
-        ServerExit { stop_reason: Some(&abort), ..crashed },
-        ServerExit { stop_reason: Some(&StopReason::AbortJointBootstrap), ..crashed },
-    );
+    let aborted = ServerExit { stop_reason: Some(&abort), ..crashed };
     let clean_shutdown = Some(CleanShutdown { position: position_at(9), was_last_member: true });
     let rows = [
         (crashed, "", "after a crash the view is tried again"),
@@ -934,28 +726,14 @@ fn exit_effects_depend_on_stop_reason() {
             "[join.pending]",
             "no transfer was interrupted, so the data is intact",
         ),
-        (
-            ServerExit { clean_shutdown, ..joint_aborted },
-            "SaveFence [last_view.last_to_leave_position]",
-            "the fence is written first, in case the disk is full",
-        ),
+        (ServerExit { clean_shutdown, ..crashed }, "[last_view.last_to_leave_position]", "the last member to leave"),
         (aborted, "[last_view.view] MoveGvwstate", "the view is saved before the file is moved"),
-        (
-            ServerExit { start_mode: StartMode::JointBootstrap, ..aborted },
-            "[last_view.view] MoveGvwstate",
-            "a joint bootstrap is treated like PC recovery",
-        ),
         (ServerExit { start_mode: StartMode::Adopted, ..aborted }, "", "this supervisor has not tried the view yet"),
-        (ServerExit { saved_view: None, ..aborted }, "", "an unused joint view stays in place"),
+        (ServerExit { saved_view: None, ..aborted }, "", "there is no view to keep"),
     ];
     check_all_rows(rows, |(end, expected, case)| {
         assert_eq!(describe_effects(&member_state, &fenced(&member_state, true).on_exit(&end)), expected, "{case}")
     });
-    assert_eq!(
-        fenced(&member_state, true).on_exit(&joint_aborted),
-        [Effect::SaveFence(fence(false, true))],
-        "the bootstrap may have happened, so it stays consumed"
-    );
 }
 
 /// Runs `on_synced` at seqno 9, in a component of three with the group name "apart".
@@ -1063,13 +841,6 @@ fn adopted_server_may_be_in_pc_recovery() {
             "{case}"
         )
     });
-    assert_eq!(
-        describe_effects(
-            &joint_participant_state(),
-            &unfenced(&joint_participant_state()).on_bootstrap_server_adopted()
-        ),
-        "[bootstrap.intents]"
-    );
 }
 
 // Covers: G14

@@ -448,19 +448,8 @@ pub enum StartMode {
     /// Started with the `gvwstate.dat` that Galera saved, so that `pc.recovery` re-forms that primary component once
     /// all of its members are back.
     PcRecovery,
-    /// Started as part of a joint bootstrap, with a synthetic `gvwstate.dat` that lists all participants. If the epoch
-    /// is created by promoting a running member, the participant starts without the file and waits for that member.
-    JointBootstrap,
     /// Already running when the supervisor started, so the original mode is unknown.
     Adopted,
-}
-
-impl StartMode {
-    /// Returns whether `mariadbd` was started to wait until a known set of members forms a primary component: a PC
-    /// recovery or a joint bootstrap. Both normally rely on `gvwstate.dat`, and are supervised in the same way.
-    pub fn starts_from_saved_view(self) -> bool {
-        matches!(self, StartMode::PcRecovery | StartMode::JointBootstrap)
-    }
 }
 
 /// The MariaDB and Galera ports that have a listener on the member's VM.

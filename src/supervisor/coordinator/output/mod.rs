@@ -8,7 +8,7 @@ pub use self::outcome_messages::{MemberMessageFormatter, describe_member_activit
 use protocol::coordinator::CoordinatorIdentity;
 use protocol::format::format_names;
 use protocol::maintenance::ClusterMaintenance;
-use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, ForcedBootstrap};
+use protocol::rules::bootstrap::{BootstrapProof, BootstrapRefused, ForcedBootstrap};
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::shell_commands::BOOTSTRAP_COMMAND;
 use protocol::types::observation::PeerStatus;
@@ -22,11 +22,10 @@ pub(super) fn following_coordinator_message(coordinator: &CoordinatorIdentity) -
 }
 
 pub(super) fn dry_run_message(proof: &BootstrapProof) -> String {
-    let method = match proof.method() {
-        BootstrapMethod::Promote => format!("promote {} in place", proof.member()),
-        BootstrapMethod::Bootstrap => format!("stop running servers, bootstrap {}", proof.member()),
-    };
-    format!("Would fence all reachable members, {method}, and join the others. {proof}.")
+    format!(
+        "Would fence all reachable members, stop running servers, bootstrap {}, and join the others. {proof}.",
+        proof.member()
+    )
 }
 
 pub(super) fn blocked_by_maintenance_message(

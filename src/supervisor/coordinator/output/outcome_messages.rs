@@ -1,9 +1,6 @@
 //! Formats the coordinator's outcomes, which identify members by index, as messages with member names and statuses.
 
-use protocol::coordinator::{
-    BootstrapFailure, BootstrapRetryReason, BootstrappedCluster, JoinFailure, JoinStall, JointBootstrapFailure,
-};
-use protocol::rules::bootstrap::BootstrapMethod;
+use protocol::coordinator::{BootstrapFailure, BootstrapRetryReason, BootstrappedCluster, JoinFailure, JoinStall};
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::PeerStatus;
 
@@ -56,11 +53,7 @@ impl<'a> MemberMessageFormatter<'a> {
         let position = proof.position().map_or("a new state UUID".to_owned(), |p| p.to_string());
         let notes: String = proof.notes().iter().map(|n| format!(" Note: {n}.")).collect();
         let excluded: String = proof.excluded_members().iter().map(|l| format!(" Excluded: {l}.")).collect();
-        let method = match proof.method() {
-            BootstrapMethod::Bootstrap => "was bootstrapped",
-            BootstrapMethod::Promote => "was promoted in place",
-        };
-        let summary = format!("{} {method} at {position}", proof.member());
+        let summary = format!("{} was bootstrapped at {position}", proof.member());
         let size = self.cluster.members.len() - new_cluster.join_failures.len();
         if new_cluster.join_failures.is_empty() {
             return format!(
@@ -108,26 +101,8 @@ impl<'a> MemberMessageFormatter<'a> {
                 "no member has been primary for {} s: the primary component was lost while members were joining",
                 elapsed.as_secs()
             ),
-            BootstrapRetryReason::JointBootstrapFailed(reason) => self.joint_bootstrap_failure_message(reason),
             BootstrapRetryReason::ServerExited(member) => {
                 format!("mariadbd exited on {}, the member being bootstrapped", self.member_name(*member))
-            }
-            BootstrapRetryReason::PromotionTimedOut(member, elapsed) => {
-                format!("{} was not primary {} s after it was promoted", self.member_name(*member), elapsed.as_secs())
-            }
-        }
-    }
-
-    pub fn joint_bootstrap_failure_message(&self, reason: &JointBootstrapFailure) -> String {
-        match reason {
-            JointBootstrapFailure::CommandFailed(reason) => {
-                format!("the joint bootstrap failed: {reason}")
-            }
-            JointBootstrapFailure::ViewNotFormed(elapsed) => {
-                format!("the members of the joint bootstrap did not form a view within {} s", elapsed.as_secs())
-            }
-            JointBootstrapFailure::BootstrapMemberStopped => {
-                "the bootstrap member was stopped just as the other members connected to it".into()
             }
         }
     }

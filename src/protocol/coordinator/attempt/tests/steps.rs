@@ -3,8 +3,8 @@
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
 use super::*;
-use crate::fixtures::{empty_member, gcomm_uuid, non_primary_member};
-use crate::types::observation::SupervisorPhase;
+use crate::fixtures::{empty_member, non_primary_member};
+use crate::types::observation::{StartMode, SupervisedServerStatus, SupervisorPhase};
 
 impl CoordinatorHarness {
     /// Fences all members and runs the coordinator through the bootstrap decision on `peers`.
@@ -52,28 +52,8 @@ fn stopped_and_fenced(n: u32) -> Observation {
     down_member(n, 9).fenced()
 }
 
-/// Returns `mysql/0` as a fenced non-primary member in a component of `size` members.
-fn live_non_primary(size: u32) -> Observation {
-    non_primary_member(0, 9, size).fenced_while_serving()
-}
-
-fn decided_to_promote() -> CoordinatorHarness {
-    CoordinatorHarness::new(None).run_to_decision(CommandResult::Polled(
-        [live_non_primary(1), stopped_and_fenced(1), stopped_and_fenced(2)].map(reachable).to_vec(),
-    ))
-}
-
-fn promoted() -> CoordinatorHarness {
-    let mut harness = decided_to_promote().run_past_intent(2);
-    harness.feed_poll(0, [live_non_primary(3)]);
-    harness.feed([CommandResult::Done]);
-    harness
-}
-
-fn bootstrapped_alone() -> CoordinatorHarness {
-    let mut harness = CoordinatorHarness::new(None);
-    harness.coordinator = harness.coordinator.without_joint_bootstrap();
-    harness.run_to_decision(all_down_at_same_seqno()).run_past_intent(1)
+fn after_bootstrap_command() -> CoordinatorHarness {
+    CoordinatorHarness::new(None).run_to_decision(all_down_at_same_seqno()).run_past_intent(1)
 }
 
 fn proof_for(observations: [Observation; 3]) -> BootstrapProof {
@@ -156,129 +136,40 @@ fn stop_is_awaited_while_it_makes_progress() {
     assert_eq!(stopping.on_poll(&[0], &[reachable(recovering(5))], &context_at(&cluster, 191)), Err(timed_out));
 }
 
-// Without the UUID, the other members would mistake the new view for a manual bootstrap.
 #[test]
-fn intent_carries_the_gcomm_uuid_of_the_bootstrap_member() {
-    let rows = [
-        (live_non_primary(1), gcomm_uuid(0), vec![], "a promoted member keeps its gcomm UUID"),
-        (stopped_and_fenced(0), GCOMM_UUIDS[0], GCOMM_UUIDS.to_vec(), "a joint bootstrap assigns new gcomm UUIDs"),
-    ];
-    check_all_rows(rows, |(first, gcomm_uuid, joint_gcomm_uuids, case)| {
-        let observations = [first, stopped_and_fenced(1), stopped_and_fenced(2)];
-        let (proof, stamp) =
-            (proof_for(observations.clone()), EpochStamp { created_at: "noon".into(), ..epoch_stamp() });
-        let sequence = BootstrapSequence::from_proof(
-            &proof,
-            &[0, 1, 2],
-            &observations.map(reachable),
-            &cluster_of_size(3),
-            stamp,
-            Some((OPERATION_ID, &GCOMM_UUIDS)),
-        )
-        .unwrap();
-        let BootstrapAction::Send(_, MemberCommand::RecordIntent(intent)) = sequence.next_action() else {
-            panic!("{case}")
-        };
-        assert_eq!(
-            (intent.promoted_gcomm_uuid, sequence.joint_gcomm_uuids()),
-            (Some(gcomm_uuid), joint_gcomm_uuids),
-            "{case}"
-        );
-        assert_eq!(intent.epoch_history.latest().unwrap().created_at, "noon", "{case}");
-    });
+fn survivor_is_stopped_before_the_decision() {
+    let survivor = non_primary_member(0, 9, 1).fenced_while_serving();
+    let peers = [survivor, stopped_and_fenced(1), stopped_and_fenced(2)].map(reachable).to_vec();
+    assert_eq!(CoordinatorHarness::new(None).run_to_decision(CommandResult::Polled(peers)).describe_next(), "stop 0");
 }
 
 #[test]
-fn survivor_is_promoted_once_the_others_gathered_or_timed_out() {
-    let rows = [
-        (1, 3, "Promote 0", "all members have gathered"),
-        (9, 2, "poll [0]", "one member is still expected"),
-        (11, 2, "Promote 0", "the late member joins after the promotion"),
-    ];
-    check_all_rows(rows, |(second, size, expected, case)| {
-        let mut harness = decided_to_promote().run_past_intent(0);
-        assert_eq!(harness.coordinator.bootstrap_sequence().map(BootstrapSequence::bootstrap_member), Some(0));
-        assert_eq!(
-            harness.feed([refusal_result(), CommandResult::Done]),
-            ["join 2", "poll [0]"],
-            "a refused join does not abort the promotion"
-        );
-        assert_eq!(harness.coordinator.awaited_members(), [0]);
-        assert_eq!(harness.feed_poll(second, [live_non_primary(size)]), expected, "{case}");
-    });
+fn bootstrapped_member_is_awaited_while_it_makes_progress() {
+    let starting = |startup_progress| {
+        running(0, 9).with(|o| {
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
+                let child = SupervisedServerStatus::new(7, StartMode::Bootstrap, 1);
+                supervisor.child = Some(SupervisedServerStatus { startup_progress, ..child });
+            }
+        })
+    };
+    let mut harness = after_bootstrap_command();
+    for second in [90, 180, 270] {
+        assert_eq!(harness.feed_poll(second, [starting(second)]), "poll [0]");
+    }
+    assert!(
+        harness.feed_poll(371, [starting(270)]).starts_with("Failed(StartStalled(0"),
+        "{}",
+        harness.describe_next()
+    );
 }
 
 #[test]
-fn promotion_that_galera_keeps_dropping_times_out() {
-    let catches_up = primary_member(0, 9, &[0]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining);
-    let rows = [
-        (promoted(), 59, live_non_primary(3), "poll [0, 1, 2]", "the supervisor repeats pc.bootstrap"),
-        (promoted(), 61, live_non_primary(3), "Retry(PromotionTimedOut(0, 61s))", "timed out"),
-        (promoted(), 61, catches_up, "poll [0, 1, 2]", "primary but not yet Synced"),
-        (bootstrapped_alone(), 61, running(0, 9), "poll [0]", "the timeout does not apply to a start"),
-    ];
-    check_all_rows(rows, |(mut harness, second, first, expected, case)| {
-        assert_eq!(harness.feed_poll(second, [first]), expected, "{case}");
-    });
-}
-
-#[test]
-fn lost_fence_aborts_a_bootstrap_but_not_a_promotion() {
-    let rows = [
-        (promoted(), live_non_primary(3), "poll", vec![0, 1, 2], "a promotion needs no other member"),
-        (bootstrapped_alone(), running(0, 9), "Retry(CommandFailed", vec![], "a bootstrap is retried"),
-    ];
-    check_all_rows(rows, |(mut harness, first, expected, awaited, case)| {
-        harness.now_secs = 9;
-        let commands = harness.feed([CommandResult::Polled(vec![reachable(first)]), refusal_result()]);
-        assert!(commands[0] == "renew" && commands[1].starts_with(expected), "{case}: {commands:?}");
-        assert_eq!(harness.coordinator.awaited_members(), awaited, "{case}");
-    });
-}
-
-#[test]
-fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
-    let rows = [
-        (
-            vec![1, 2],
-            vec![stopped_and_fenced(0), stopped_and_fenced(1)],
-            1,
-            "alone",
-            "one missing member of three lacks quorum",
-        ),
-        (vec![1], vec![stopped_and_fenced(0)], 1, "alone", "one missing member of two lacks quorum"),
-        (vec![1, 2], vec![stopped_and_fenced(0)], 19, "pending", "two missing members of three may have quorum"),
-        (vec![1, 2], vec![stopped_and_fenced(0)], 21, "failed", "the wait for missing members times out"),
-        (
-            vec![1, 2],
-            vec![stopped_and_fenced(1), stopped_and_fenced(2)],
-            21,
-            "failed",
-            "the wait for the chosen member times out",
-        ),
-        (vec![1, 2], vec![stopped_and_fenced(0), running(1, 9)], 21, "pending", "a reachable member is still stopping"),
-    ];
-    check_all_rows(rows, |(joint_members, observations, second, expected, case)| {
-        let new_cluster = Box::new(BootstrappedCluster {
-            joint_members,
-            joint_gcomm_uuids: GCOMM_UUIDS.to_vec(),
-            ..cluster_from_first_member()
-        });
-        let abort = JointBootstrapAbortTracker::new(
-            new_cluster,
-            JointBootstrapFailure::BootstrapMemberStopped,
-            Duration::ZERO,
-            (Vec::new(), Duration::ZERO),
-        );
-        let peers: Vec<PeerStatus> = observations.into_iter().map(reachable).collect();
-        let found = match abort.on_poll(&peers, &context_at(&cluster_of_size(3), second)) {
-            JointAbortPollResult::Aborted(_) => "alone",
-            JointAbortPollResult::Pending(_) => "pending",
-            JointAbortPollResult::Failed(_) => "failed",
-            JointAbortPollResult::ViewFormed(..) => "view formed",
-        };
-        assert_eq!(found, expected, "{case}");
-    });
+fn lost_fence_aborts_a_bootstrap() {
+    let mut harness = after_bootstrap_command();
+    harness.now_secs = 9;
+    let commands = harness.feed([CommandResult::Polled(vec![reachable(running(0, 9))]), refusal_result()]);
+    assert!(commands[0] == "renew" && commands[1].starts_with("Retry(CommandFailed"), "{commands:?}");
 }
 
 #[test]
@@ -332,7 +223,7 @@ fn members_with_data_join_before_empty_members() {
             fenced: (0..fenced_count).collect(),
             ..BootstrapAttempt::new(OPERATION_ID, force_without_third(), &[])
         };
-        let step = coordinator.without_joint_bootstrap().decide_bootstrap(
+        let step = coordinator.decide_bootstrap(
             &[reachable(first), reachable(stopped_and_fenced(1)), third],
             &context_at(&cluster_of_size(3), 0),
         );

@@ -3,7 +3,7 @@
 use super::*;
 use crate::rules::bootstrap::details::MemberBlockerOrLoss;
 use crate::rules::bootstrap::evidence::{find_members_missing_from_config, members_with_unresolved_bootstrap_intent};
-use crate::state::{BootstrapIntent, BootstrapProgress, JointParticipation, MemberNameAndInstanceId};
+use crate::state::{BootstrapIntent, BootstrapProgress, MemberNameAndInstanceId};
 
 /// Returns a forced bootstrap of `mysql/0` that accepts the loss of `mysql/2`.
 fn force_without_third() -> ForcedBootstrap {
@@ -12,17 +12,8 @@ fn force_without_third() -> ForcedBootstrap {
 
 /// Returns member `n` with a recorded intent that member `by` will bootstrap epoch 2.
 fn with_intent_from(n: u32, by: &str) -> Observation {
-    let (bootstrap_member, epoch_history) = (
-        MemberNameAndInstanceId { name: by.to_owned(), instance_id: by.replace("mysql/", "id-") },
-        epoch_history(&[(1, 0), (2, 9)]),
-    );
-    let intent = BootstrapIntent {
-        epoch_id: Uuid::from_u128(2),
-        bootstrap_member,
-        promoted_gcomm_uuid: None,
-        epoch_history,
-        participation: JointParticipation::None,
-    };
+    let bootstrap_member = MemberNameAndInstanceId { name: by.to_owned(), instance_id: by.replace("mysql/", "id-") };
+    let intent = BootstrapIntent { epoch_id: Uuid::from_u128(2), bootstrap_member };
     down_member(n, 9).with(|o| o.member_state.record_bootstrap_intent(intent))
 }
 
@@ -48,11 +39,6 @@ fn refusal_names_the_blocking_members() {
     assert_eq!(
         prove_unfenced(&[down_member(0, 9), down_member(1, 9), down_with_upper_bound(2, 10)].map(reachable)),
         Err(ahead)
-    );
-    let partitioned = BootstrapRefused::Partitioned(vec!["mysql/0".into(), "mysql/2".into()]);
-    assert_eq!(
-        prove_unfenced(&[live_non_primary(0, 9, &[0]), down_member(1, 9), live_non_primary(2, 9, &[2])].map(reachable)),
-        Err(partitioned)
     );
 }
 

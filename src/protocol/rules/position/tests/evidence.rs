@@ -10,10 +10,10 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use super::{
     OTHER_STATE_UUID, STATE_UUID, disk, grastate, position_at, state_from, with_last_position, with_pending_join,
 };
-use crate::fixtures::{epoch_history, pending_epoch, running, saved_view, state_with_epochs};
+use crate::fixtures::{running, saved_view, state_with_epochs};
 use crate::rules::position::{
     DataSuspicion, LastRunEvidence, PositionOrRecoveryNeeded, detect_position_regression, determine_position_status,
-    has_unrecorded_bootstrap, joint_view_never_formed, position_from_files,
+    has_unrecorded_bootstrap, position_from_files,
 };
 use crate::state::{BootstrapProgress, MemberState, MemberStateFields, UnsyncedSst};
 use crate::types::datadir::{DatadirState, FileState};
@@ -56,24 +56,6 @@ fn only_supervised_run_proves_join_and_clean_shutdown() {
             LastRunEvidence { pid: process, ran_unsupervised: pid != 77, ..expected },
             "{case}"
         );
-    });
-}
-
-#[test]
-fn joint_view_is_unused_unless_data_advanced() {
-    let pending_bootstrap =
-        state_from(MemberStateFields::default().with(|s| {
-            s.bootstrap.progress = BootstrapProgress::EpochPrepared(pending_epoch(&epoch_history(&[(1, 9)])))
-        }));
-    let rows = [
-        (true, 9, &pending_bootstrap, true, "still at the start of the pending epoch"),
-        (true, 12, &pending_bootstrap, false, "has new commits, but a power failure lost the newer view"),
-        (false, 9, &pending_bootstrap, false, "Galera has written another view"),
-        (true, 12, &MemberState::default(), true, "no pending epoch"),
-    ];
-    check_all_rows(rows, |(offered, seqno, member_state, expected, case)| {
-        let status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::WsrepRecover };
-        assert_eq!(joint_view_never_formed(offered, &status, member_state), expected, "{case}");
     });
 }
 

@@ -1,23 +1,20 @@
-//! Tests for the start decision without a primary component: fences, joint bootstraps and wait reasons.
+//! Tests for the start decision without a primary component: fences and wait reasons.
 
 use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;
 
 use crate::fixtures::{
-    OPERATION_ID, STATE_UUID, cluster_of_size, down_member, empty_member, epoch_history, member, non_primary_member,
-    primary_member, reachable, saved_view, unreachable_peer,
+    STATE_UUID, cluster_of_size, down_member, empty_member, member, non_primary_member, primary_member, reachable,
+    saved_view, unreachable_peer,
 };
 use crate::rules::bootstrap::BootstrapRefused;
 use crate::rules::pc_recovery::PcRecoveryBlocked;
 use crate::rules::start_decision::{
     NonPrimaryDecision, RejectedStartOption, StartDecision, WaitReason, decide_start, decide_without_primary,
 };
-use crate::state::{BootstrapIntent, JointParticipation, MemberNameAndInstanceId};
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::epoch::Epoch;
-use crate::types::fence::Fence;
-use crate::types::joint_bootstrap_plan::JointBootstrap;
-use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use crate::types::observation::{Observation, PeerStatus};
 
 /// Returns the start decision of `mysql/0` in a three-member cluster.
 fn decide_for_first_member(own: &Observation, others: &[PeerStatus]) -> StartDecision {
@@ -50,47 +47,19 @@ fn fenced_member_never_bootstraps_automatically() {
 }
 
 #[test]
-fn joint_bootstrap_requires_same_operation_and_no_data_loss() {
-    let rows = [
-        (down_member(0, 8), OPERATION_ID, true, true, "behind, and the fence allows a start"),
-        (down_member(0, 8), OPERATION_ID, false, false, "the fence does not allow a start yet"),
-        (down_member(0, 8), Uuid::from_u128(8), true, false, "announced by another operation"),
-        (down_member(0, 10), OPERATION_ID, true, false, "ahead of the bootstrap position"),
-        (empty_member(0), OPERATION_ID, true, false, "needs an SST"),
-    ];
-    check_all_rows(rows, |(own, operation_id, start_allowed, expected, case)| {
-        let intent = BootstrapIntent {
-            epoch_id: Uuid::from_u128(2),
-            bootstrap_member: MemberNameAndInstanceId { name: member(1).name, instance_id: member(1).id },
-            promoted_gcomm_uuid: None,
-            epoch_history: epoch_history(&[(1, 0), (2, 9)]),
-            participation: JointParticipation::Offered(JointBootstrap {
-                operation_id,
-                decided_at: String::new(),
-                view_members: Vec::new(),
-            }),
-        };
-        let own = own.fenced().with(|o| o.member_state.record_bootstrap_intent(intent));
-        let fence = Fence { start_allowed, ..own.supervisor.status().unwrap().fence.clone().unwrap() };
-        let actual = decide_for_first_member(
-            &own.with_fence(fence, SupervisorPhase::Fenced),
-            &[reachable(down_member(1, 9)), reachable(down_member(2, 9))],
-        );
-        assert_eq!(matches!(actual, StartDecision::JoinJointBootstrap(_)), expected, "{case}: {actual:?}");
-    });
-}
-
-#[test]
 fn wait_reason_names_the_rejected_start_option() {
     let not_first = RejectedStartOption::FirstDeploy(BootstrapRefused::HasData("mysql/1".into()));
-    let too_few = RejectedStartOption::PcRecovery(PcRecoveryBlocked::NoMajority(1, 3));
+    let may_be_running = RejectedStartOption::PcRecovery(PcRecoveryBlocked::NotKnownToBeStopped(vec![
+        "mysql/1".into(),
+        "mysql/2".into(),
+    ]));
     let rows = [
         (empty_member(0), reachable(down_member(1, 9)), Some(not_first), "a new disk"),
         (empty_member(0), unreachable_peer(1), None, "the same reason is not reported twice"),
         (
             down_member(0, 9).with_saved_view(saved_view(0, 6, &[0, 1])),
             unreachable_peer(1),
-            Some(too_few),
+            Some(may_be_running),
             "it has a saved view",
         ),
         (down_member(0, 9), unreachable_peer(1), None, "no saved view"),

@@ -186,7 +186,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   end
 
   # RSU pauses Galera: transactions sent meanwhile are ordered and seen by garbd, but never acknowledged.
-  it 'replaces a garbd that fails without exiting because it is ahead of the crashed members (chaos seed 41090)' do
+  it 'restarts a garbd that is ahead of the crashed members (chaos seed 41090)' do
     write(0, 'before garbd is ahead')
     rows(0, 'CREATE TABLE ledger.held (id INT PRIMARY KEY)')
     lab.monit(1, 'unmonitor', 'mariadb')
@@ -211,12 +211,10 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     remove_saved_views
     wait('garbd to lose quorum') { log(arbitrator, 'arbitrator/garbd.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no'] }
     start_all
-    wait('garbd to fail') { lab.exec(arbitrator, 'grep', '-q', 'Reversing history', '/var/vcap/sys/log/arbitrator/garbd.log').ok? }
+    wait('the members to recover') { lab.members.all? { |i| synced?(i, cluster_size: '2') } }
     lab.exec(arbitrator, 'pkill', '-CONT', '-x', 'galera-arbitrat')
     wait('a new garbd process') { ![nil, before].include?(garbd) }
-    expect(arbitrator_log.lines.grep(/garbd\.stopping/).last).to include('garbd has failed')
-    expect(arbitrator_log.split('garbd has failed', 2).last).to include('garbd.killed')
-    expect(lab.exec(arbitrator, 'sh', '-c', "grep -A 9999999 'Reversing history' /var/vcap/sys/log/arbitrator/garbd.log | grep -c 'Received signal'").out).to eq("0\n")
+    expect(log(arbitrator, 'arbitrator/garbd.log')).not_to include('Reversing history')
     start_all_and_wait
     expect_nothing_lost(lab.members)
   end
@@ -249,7 +247,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     wait_voting(limit: 90)
     group = observation(0).dig('arbitrators', 0, 'status', 'group_name')
     expect(group).to match(/\Agalera~\w{6}\z/)
-    expect(arbitrator_log).to include('garbd is in group galera')
+    expect(arbitrator_log).to include("is in group #{group}")
     wait('mysql/0 to count the arbitrator') { wsrep(0, 'cluster_size') == '2' }
   end
 end

@@ -254,6 +254,46 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.heal
     end
 
+    # Covers: T2
+    it 'keeps that member out of the recovered cluster until it has restarted' do
+      isolate_and_wait(2)
+      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
+      stale_server = lab.mariadbd(2)
+      lab.kill_together(0, 1)
+      wait('a bootstrap') { member_state(0)['epoch_history'].size > member_state(2)['epoch_history'].size }
+      wait_healthy_among([0, 1])
+      write(0, 'the rejected member does not have this')
+      server_log = Lab::LogTail.new(lab.vm(0), Lab::LogTail::SERVER)
+      # The supervisor restarts the server as soon as it reaches an agent.
+      close_group_port(2, 9200)
+      lab.heal
+      wait('Galera to reject the member') { server_log.read.include?('handshake failed, my group') }
+      expect([lab.mariadbd(2), wsrep(2, 'cluster_status')]).to eq([stale_server, 'non-Primary'])
+      open_group_port(2)
+      wait_healthy
+      expect(lab.mariadbd(2)).not_to eq(stale_server)
+      expect_nothing_lost
+    ensure
+      open_group_port(2)
+    end
+
+    it 'recovers from a power loss between choosing the group name and using it' do
+      isolate_and_wait(2)
+      write(0, 'before the name is chosen')
+      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
+      unused_name = with_program_held([0, 1], 'mariadbd', only: Failpoints::SERVER_START) do |held|
+        lab.kill_together(0, 1)
+        chosen = wait('a member to be bootstrapped') { held.call.first }
+        member_state(chosen).dig('bootstrap', 'progress', 'epoch_started', 'epoch', 'group_name').tap { lab.power_off(0, 1) }
+      end
+      lab.heal
+      lab.power_on(0, 1)
+      wait_healthy
+      names = lab.members.map { |i| value(i, 'SELECT @@wsrep_cluster_name') }
+      expect([unused_name, *names].uniq).to match([/~/, /~/])
+      expect_nothing_lost
+    end
+
     # When nodes without quorum merge, Galera prefers the highest configuration number, and a recovery resets it.
     # Covers: H13, T2
     it 'does not continue from that member, however often the others lose quorum', :gate do

@@ -110,7 +110,7 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     lab.start
     # Later deploys keep the new name, which saves a second restart of the cluster.
     properties.update(renamed)
-    expect(value(1, 'SELECT @@wsrep_cluster_name')).to eq('renamed')
+    expect(value(1, 'SELECT @@wsrep_cluster_name')).to match(/\Arenamed~\h{6}\z/)
     expect_nothing_lost
   end
 

@@ -8,8 +8,8 @@ use protocol::coordinator::{
     CoordinatorIdentity, CoordinatorMode, CoordinatorTimeouts, FENCE_RENEWAL_INTERVAL, MemberCommand,
 };
 use protocol::rules::bootstrap::ForcedBootstrap;
+use protocol::supervisor::transitions::Transitions;
 use protocol::supervisor::transitions::fence_owner_requests::RequestContext;
-use protocol::supervisor::transitions::{Effect, StartOptions, Transitions};
 use protocol::types::fence::{Fence, FenceRefused, RequestedStartMode, grant_fence, renew_fence};
 
 use crate::actions::record_operator_accepted_loss;
@@ -257,13 +257,7 @@ fn deliver_message(
     if let (MemberCommand::Bootstrap(_), Some(force)) = (message, coordinator.machine.forced_bootstrap()) {
         record_operator_accepted_loss(world, i, &force.accept_missing);
     }
-    let own_group = |effect| match effect {
-        Effect::StartServer(options) if !rules.new_group_on_force => {
-            Effect::StartServer(StartOptions { group_name: None, ..options })
-        }
-        other => other,
-    };
-    world.execute_effects_and_recover(i, effects.into_iter().map(own_group).collect());
+    world.execute_effects_and_recover(i, effects);
     true
 }
 

@@ -13,7 +13,7 @@ use protocol::types::observation::StartMode;
 use crate::quorum::{StateMessage, select_representative};
 use crate::world::{
     LastPrimaryComponent, MemberBitset, SimGrastate, SimGroupMemory, SimLastRunLogFacts, SimNode, SimServerState,
-    SimWorld, StalePrimaryView, member_indices, node_gcomm_uuid, to_bitset,
+    SimWorld, StalePrimaryView, SupervisorMutation, member_indices, node_gcomm_uuid, to_bitset,
 };
 
 impl SimNode {
@@ -45,6 +45,7 @@ impl SimWorld {
     /// Starts `mariadbd` on member `i`, and flags a wrong start position or wrong state files.
     pub fn start_server(&mut self, i: usize, options: &StartOptions) {
         let may_stop_slowly = self.slow_stops;
+        let keeps_group_name = self.mutation == Some(SupervisorMutation::KeepGroupName);
         let node = &mut self.nodes[i];
         let allowed = node.grastate.safe_to_bootstrap || !node.grastate.has_state_uuid;
         let known = [
@@ -73,7 +74,7 @@ impl SimWorld {
         };
         node.last_run = SimLastRunLogFacts { pid, ..SimLastRunLogFacts::default() };
         node.grastate = SimGrastate { seqno: None, safe_to_bootstrap: false, ..node.grastate };
-        node.group_name.clone_from(&options.group_name);
+        node.group_name = options.group_name.clone().filter(|_| !keeps_group_name);
         node.start_position = options.position;
         match options.mode {
             // With a saved view, Galera waits for its members in any start mode, unless a primary component admits it.

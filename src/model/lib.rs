@@ -59,8 +59,6 @@ pub struct OverridableRules {
     effective_fence: fn(Option<&Fence>, Uuid) -> Option<Fence>,
     /// Whether the coordinator fences the members and polls them again before it bootstraps.
     fence_before_bootstrap: bool,
-    /// Whether a forced bootstrap that excludes a member uses a new Galera group name.
-    new_group_on_force: bool,
 }
 
 impl OverridableRules {
@@ -68,7 +66,6 @@ impl OverridableRules {
         distort_status: |status, _| status,
         effective_fence: |fence, _| fence.cloned(),
         fence_before_bootstrap: true,
-        new_group_on_force: true,
     };
 
     fn cluster_for(world: &SimWorld) -> &'static ClusterTopology {

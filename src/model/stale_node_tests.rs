@@ -1,9 +1,11 @@
 //! Model runs in which a node that lacks commits keeps running, or reports an old position. Each starts a few steps
 //! before a loss of commits that was seen on a real cluster.
 
+use protocol::types::observation::SupervisorPhase;
+
 use crate::actions::ModelAction::{self, *};
 use crate::actions::enabled_actions;
-use crate::tests::{find_property_violations, power_off, world_after};
+use crate::tests::{find_property_violations, map_observation, power_off, world_after};
 use crate::world::{SimWorld, SupervisorMutation};
 use crate::{OverridableRules, PRIMARY_HAS_ACKNOWLEDGED_COMMITS};
 
@@ -35,7 +37,10 @@ fn world_with_stale_node(healthy: SimWorld) -> SimWorld {
     let crash = BackToBack(Box::new([power_off(0), power_off(1)]));
     let recovered = settle_after(settle_after(aged, &[Isolate(2)]), &[crash]);
     assert_eq!(recovered.primary_components(), [0b011]);
-    settle_after(recovered, &[Commit]).with_only_partition_faults()
+    // Each split raises the others' view number by two, but their configuration number only by one. Galera makes a view
+    // primary by the first, and then chooses the data by the second.
+    let flapped = (0..4).fold(recovered, |world, _| settle_after(world, &[Isolate(0), Reconnect(0, 1)]));
+    settle_after(flapped, &[Commit]).with_only_partition_faults()
 }
 
 /// Returns a state in which mysql/1 has the last commit, but lost quorum as a running joiner. The writer, mysql/0, has
@@ -72,6 +77,14 @@ fn properties_hold_when_a_stale_arbitrator_returns() {
     assert_no_violation(world_with_stale_node(SimWorld::healthy_with_arbitrator(2, 1)));
 }
 
+#[test]
+fn stale_node_rolls_the_cluster_back_without_a_new_group_name() {
+    for healthy in [SimWorld::healthy(3, 2, 1), SimWorld::healthy_with_arbitrator(2, 1)] {
+        let world = world_with_stale_node(healthy.with_mutation(SupervisorMutation::KeepGroupName));
+        assert_loses_commits(world, OverridableRules::PRODUCTION);
+    }
+}
+
 // Galera prefers a member that was Joined to a more advanced joiner.
 #[test]
 fn properties_hold_when_a_former_joiner_meets_a_stale_member() {
@@ -81,6 +94,18 @@ fn properties_hold_when_a_former_joiner_meets_a_stale_member() {
 #[test]
 fn position_of_a_stopping_server_is_not_its_start_position() {
     assert_no_violation(world_with_stopping_donor());
+    // A wrong position does no harm by itself, because only the positions of stopped servers decide.
     let trusting = world_with_stopping_donor().with_mutation(SupervisorMutation::TrustStartPosition);
-    assert_loses_commits(trusting, OverridableRules::PRODUCTION);
+    assert_no_violation(trusting.clone());
+    let takes_silent_server_for_stopped = OverridableRules {
+        distort_status: |status, _| {
+            map_observation(status, |o| {
+                if o.wsrep.is_none() && o.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Serving) {
+                    *o = o.clone().with_phase(SupervisorPhase::Waiting).with(|o| o.process = None);
+                }
+            })
+        },
+        ..OverridableRules::PRODUCTION
+    };
+    assert_loses_commits(trusting, takes_silent_server_for_stopped);
 }

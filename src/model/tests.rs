@@ -716,8 +716,11 @@ fn removing_any_rule_violates_a_property() {
         ),
         (
             "a new group name keeps excluded members out",
-            OverridableRules { new_group_on_force: false, ..rules.clone() },
-            world_after(forced(), &[ModelAction::Isolate(2), ModelAction::Commit, power_off(0)]),
+            rules.clone(),
+            world_after(
+                forced().with_mutation(SupervisorMutation::KeepGroupName),
+                &[ModelAction::Isolate(2), ModelAction::Commit, power_off(0)],
+            ),
             &[NO_COMMITS_OVERWRITTEN][..],
         ),
         (

@@ -196,6 +196,8 @@ pub enum SupervisorMutation {
     SkipIsolateBeforeStop,
     /// A server that reports no status counts as being at its start position, even if it has served since.
     TrustStartPosition,
+    /// Every server starts with the configured Galera group name.
+    KeepGroupName,
     /// A corrupt `gvwstate.dat` is left in the data directory.
     KeepCorruptGvwstate,
     /// A backup restore proceeds even if members become unreachable while it runs.

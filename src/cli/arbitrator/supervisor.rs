@@ -102,7 +102,9 @@ impl ArbitratorSupervisor {
             }
             ArbitratorDecision::Stop(reason) => {
                 // Back off, so that a garbd that cannot join does not keep disturbing the group with view changes.
-                self.increase_backoff();
+                if !matches!(reason, GarbdStopReason::GroupNameMismatch { .. }) {
+                    self.increase_backoff();
+                }
                 self.leave_group(Some(reason))?;
             }
             ArbitratorDecision::StayStopped(_) | ArbitratorDecision::KeepRunning(_) => {}

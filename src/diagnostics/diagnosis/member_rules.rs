@@ -259,8 +259,11 @@ fn check_crash_loop(observation: &Observation) -> Option<MemberFinding> {
 }
 
 fn check_handshake_failure(observation: &Observation) -> Option<MemberFinding> {
-    if latest_error_log_line(observation, LogMarkerKind::ClusterNameMismatch).is_some() {
-        return Some(MemberFinding::ClusterNameMismatch);
+    if let Some(line) = latest_error_log_line(observation, LogMarkerKind::ClusterNameMismatch) {
+        // Galera quotes both names. They differ only in their suffixes if a node missed a bootstrap, which ends by itself.
+        let mut names = line.split('\'').skip(1).step_by(2).map(|name| name.split('~').next());
+        let is_same_cluster = names.next().is_some_and(|own| names.next() == Some(own));
+        return (!is_same_cluster).then_some(MemberFinding::ClusterNameMismatch);
     }
     let tls = latest_error_log_line(observation, LogMarkerKind::TlsFailed)
         .or_else(|| latest_error_log_line(observation, LogMarkerKind::HandshakeFailed))?;

@@ -1,7 +1,8 @@
 //! Decides when the arbitrator (`garbd`) starts, keeps running and stops.
 //!
 //! **Invariant:** `garbd` only joins a primary component that data members formed, and never outlives the last of them.
-//! It has no data and therefore no position, so it counts for quorum but never as evidence for a bootstrap.
+//! It has no data and therefore no position, so it counts for quorum but never as evidence for a bootstrap. A bootstrap
+//! changes the group name, so `garbd` carries no state across one: it is restarted with the name that the members use.
 //!
 //! Measured with Galera 26.4: if all members crash, `garbd` becomes non-primary and merges into the next group that is
 //! bootstrapped with the same name. If all members stop gracefully, `garbd` stays *primary* on its own. The members
@@ -299,7 +300,7 @@ fn no_member_is_live(peers: &[PeerStatus]) -> bool {
 }
 
 /// Returns the primary component's group name. Prefers the name that its servers were started with, because the epoch
-/// history can lag behind a forced bootstrap, which assigns a new name.
+/// history can lag behind a bootstrap, which assigns a new name.
 fn primary_group_name(cluster: &ClusterTopology, peers: &[PeerStatus], primary: &PrimaryComponent) -> String {
     let members = peers.iter().filter_map(PeerStatus::observation).filter(|o| primary.members.contains(&o.member.name));
     let configured = members.filter_map(|o| o.process.as_ref()).find_map(|p| p.group_name.clone());

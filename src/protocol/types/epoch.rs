@@ -41,8 +41,7 @@ pub struct Epoch {
     pub proof: String,
     /// Members that an operator excluded when forcing this bootstrap, with the data that may be lost on each.
     pub excluded: Vec<ExcludedMember>,
-    /// The `wsrep_cluster_name` used in this epoch; `None` for the configured name. Galera rejects members with a
-    /// different name, so a forced bootstrap changes it to keep the excluded members out.
+    /// The `wsrep_cluster_name` used in this epoch; `None` for the configured name. See [`unique_group_name`].
     pub group_name: Option<String>,
     /// The backup restore that this epoch started from, if an operator restored one.
     pub restore: Option<RestoreRecord>,
@@ -233,14 +232,16 @@ pub fn merge_epoch_histories<'a>(
     Ok(longest.cloned().unwrap_or_default())
 }
 
-/// Returns a unique `wsrep_cluster_name` for the epoch `id` of a forced bootstrap, within Galera's limit of 32
-/// characters.
+/// Returns the `wsrep_cluster_name` of the epoch `id`, within Galera's limit of 32 bytes. Every bootstrap after
+/// the first deploy gets one.
 ///
-/// An excluded member may still be running behind a network partition. With the old name, Galera would merge it
-/// automatically when the network heals, and overwrite the commits that only it has.
-pub fn isolated_group_name(cluster: &str, id: Uuid) -> String {
-    let id = id.to_string();
-    format!("{}~{}", cluster.chars().take(25).collect::<String>(), id.chars().take(6).collect::<String>())
+/// Galera rejects nodes with another name. A member or arbitrator that missed the bootstrap may still be running behind
+/// a partition. With the old name, Galera would merge it without the join rule, and could overwrite the commits that
+/// only it has. At the next loss of quorum, Galera could even continue from that node's position.
+pub fn unique_group_name(cluster: &str, id: Uuid) -> String {
+    let suffix: String = id.to_string().chars().skip(30).collect();
+    let prefix = (0..=25).rev().find_map(|bytes| cluster.get(..bytes)).unwrap_or_default();
+    format!("{prefix}~{suffix}")
 }
 
 /// The result of checking a member's position against the cluster's epoch history.
@@ -334,8 +335,9 @@ mod tests {
         };
         let history = history.with_epoch(isolated);
         assert_eq!((history.group_name(), history.contains(Uuid::from_u128(3))), (Some("apart"), true));
-        assert_eq!(isolated_group_name("galera", STATE_UUID), format!("galera~{}", &STATE_UUID.to_string()[..6]));
-        assert_eq!(isolated_group_name(&"g".repeat(40), STATE_UUID).len(), 32, "Galera's length limit");
+        assert_eq!(unique_group_name("galera", STATE_UUID), "galera~bab4ba");
+        assert_eq!(unique_group_name(&"g".repeat(40), STATE_UUID).len(), 32, "Galera's length limit");
+        assert_eq!(unique_group_name(&"ü".repeat(16), STATE_UUID).len(), 31, "which counts bytes");
         let own = history
             .with_epoch(Epoch { group_name: None, ..history.next_epoch(Uuid::from_u128(4), STATE_UUID, 9, "mysql/0") });
         assert_eq!(own.group_name(), None, "only the latest epoch counts");

@@ -270,9 +270,8 @@ mod tests {
         });
     }
 
-    // With the old group name, Galera would merge an excluded member and overwrite its data.
     #[test]
-    fn forced_bootstrap_records_exclusions_and_isolates_group() {
+    fn every_bootstrap_gets_a_new_group_name() {
         let force = ForcedBootstrap {
             node: "mysql/0".into(),
             accept_missing: vec!["mysql/2".into()],
@@ -283,7 +282,7 @@ mod tests {
                 (unreachable_peer(2), true, "one member is excluded"),
                 (reachable(down_member(2, 9)), false, "a proof exists"),
             ],
-            |(third, is_isolated, case)| {
+            |(third, is_forced, case)| {
                 let peers = [reachable(down_member(0, 9)), reachable(down_member(1, 9)), third];
                 let proof = prove_forced(
                     &BootstrapEvidence::new(&cluster_of_size(3), &peers, FenceCheck::AssumeFenced),
@@ -292,11 +291,8 @@ mod tests {
                 .unwrap();
                 let request = BootstrapRequest::from_proof(&proof, Uuid::from_u128(2)).unwrap();
                 let (epoch, _) = request.build_epoch("mysql/0", proof.epoch_history(), "galera");
-                assert_eq!(
-                    [request.forced, epoch.excludes("mysql/2"), epoch.group_name.is_some()],
-                    [is_isolated; 3],
-                    "{case}"
-                );
+                assert_eq!([request.forced, epoch.excludes("mysql/2")], [is_forced; 2], "{case}");
+                assert_eq!(epoch.group_name.as_deref(), Some("galera~000002"), "{case}");
                 assert_eq!(epoch.proof, proof.to_string(), "{case}");
             },
         );

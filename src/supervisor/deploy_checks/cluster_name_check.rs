@@ -1,7 +1,7 @@
 //! Refuses to start a member whose `cluster_name` differs from that of the running cluster.
 //!
 //! Galera rejects a member with another name, so a rolling deploy cannot rename a cluster. The rule compares configured
-//! names, because the Galera group has a different one after a forced bootstrap. It uses no persistent state, so a
+//! names, because the Galera group has a different one after each bootstrap. It uses no persistent state, so a
 //! stopped cluster can be renamed, and a backup can be restored under any name.
 
 use std::fmt;

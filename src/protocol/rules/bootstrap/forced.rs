@@ -1,8 +1,7 @@
 //! The `Forced` proof: the operator chooses the member to bootstrap and accepts each possible data loss by name.
 //!
 //! Forcing never overrides a visible primary component, and never deletes data. The new epoch records the excluded
-//! members, and the join rule keeps their extra commits on their disks. If any member is excluded, the cluster restarts
-//! under a new Galera group name, so that an excluded member cannot merge into it and bypass the join rule.
+//! members, and the join rule keeps their extra commits on their disks.
 
 use std::cmp::Reverse;
 use std::fmt;

@@ -18,6 +18,8 @@
 //!   fenced member starts `mariadbd` only on the coordinator's command, so its position cannot change afterwards.
 //! - **The release chooses the data.** The servers are stopped first, and the chosen member starts alone. Running nodes
 //!   would leave the choice to Galera's state exchange, which does not prefer the highest seqno.
+//! - **A node that missed the bootstrap cannot merge back.** The new epoch has its own Galera group name, so the node
+//!   must restart, and pass the join rule.
 //! - **The choice is deterministic.** The rules are pure functions and break all ties, so everyone who evaluates the
 //!   same observations chooses the same member.
 //!
@@ -82,7 +84,7 @@ pub use self::force_expiry::ForcedBootstrapExpiry;
 pub use self::forced::{ForcedBootstrap, prove_forced, suggest_forced_bootstrap};
 pub use self::refusal::BootstrapRefused;
 use crate::types::epoch::{
-    Epoch, EpochHistory, ExcludedMember, ForkedHistory, format_excluded, isolated_group_name, merge_epoch_histories,
+    Epoch, EpochHistory, ExcludedMember, ForkedHistory, format_excluded, merge_epoch_histories, unique_group_name,
 };
 use crate::types::fence::BootstrapRequest;
 
@@ -102,20 +104,18 @@ impl BootstrapRequest {
 
     /// Returns the epoch that `member` starts with this request, and the epoch history that precedes it.
     ///
-    /// The history merges the request's epochs with `own_epochs`, or is `own_epochs` alone if the two have forked. If
-    /// members are excluded, the epoch gets a new Galera group name derived from `cluster`, so that they cannot merge
-    /// into the new cluster.
+    /// The history merges the request's epochs with `own_epochs`, or is `own_epochs` alone if the two have forked. The
+    /// epoch gets a new Galera group name derived from `cluster`.
     pub fn build_epoch(&self, member: &str, own_epochs: &EpochHistory, cluster: &str) -> (Epoch, EpochHistory) {
         let prior_epochs =
             merge_epoch_histories([own_epochs, &self.epochs]).unwrap_or_else(|ForkedHistory| own_epochs.clone());
         let (state_uuid, start_seqno) =
             self.expected_position.map_or((Uuid::NIL, 0), |position| (position.state_uuid(), position.seqno()));
         let next = prior_epochs.next_epoch(self.epoch_id, state_uuid, start_seqno, member);
-        let isolated_group = || Some(isolated_group_name(cluster, self.epoch_id));
         let epoch = Epoch {
             proof: self.proof.clone(),
             excluded: self.excluded.clone(),
-            group_name: if self.excluded.is_empty() { next.group_name } else { isolated_group() },
+            group_name: Some(unique_group_name(cluster, self.epoch_id)),
             ..next
         };
         (epoch, prior_epochs)

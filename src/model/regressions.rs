@@ -579,29 +579,15 @@ fn forced_bootstrap_warns_when_few_members_learn_of_it() {
     });
 }
 
-// Without quorum, Galera reports the same state for a joiner that was receiving an IST as for a Synced member.
+// Without quorum, Galera reports the same state for a joiner that was receiving an IST as for a Synced member. A
+// running server that Galera has merged has no pending join either.
 // Covers: A12
 #[test]
 fn non_primary_joiner_is_not_caught_up() {
-    let lost = |joining: bool| {
-        non_primary_member(1, 50, 1).with_saved_view(saved_view(1, 9, &[0, 1])).with(|o| {
-            o.member_state.join.pending = joining.then(|| PendingJoin {
-                is_ist: false,
-                start_position: Some(position_at(30)),
-                target_epoch_id: None,
-                datadir_fingerprint: None,
-                overwritten_by_sst: false,
-                boot_id: None,
-            });
-        })
-    };
-    let view = saved_view(1, 9, &[0, 1]).content().cloned().unwrap();
-    check_all_rows(
-        [(false, true, "was Synced"), (true, false, "was receiving an IST")],
-        |(joining, caught_up, case)| {
-            assert_eq!(lost(joining).has_all_commits_before_view(&view), caught_up, "{case}");
-        },
-    );
+    let joiner = non_primary_member(1, 50, 1).with_saved_view(saved_view(1, 9, &[0, 1]));
+    let view = joiner.disk.saved_view.content().cloned().unwrap();
+    assert!(!joiner.has_all_commits_before_view(&view));
+    assert!(joiner.caught_up_with_view().has_all_commits_before_view(&view));
 }
 
 // For a few seconds after a member is promoted separately, its former peers still report the old view.

@@ -105,8 +105,8 @@ impl Observation {
 
     /// Returns whether this member has every transaction that was committed before `view`.
     ///
-    /// True if `mariadbd` is still running (non-primary) and is not a joiner, or if the member recorded an apply
-    /// checkpoint for `view` and its position is still at least that.
+    /// True if the member recorded an apply checkpoint for `view`, and its position is still at least that. A server that
+    /// still runs needs the checkpoint too: it may have been a joiner, if Galera merged it after a partition.
     ///
     /// Being listed in `gvwstate.dat` is not enough: Galera writes the file at the view change, when commits from a
     /// departed member may still be in the receive queue.
@@ -123,12 +123,7 @@ impl Observation {
                 .and_then(|current| current.try_cmp(caught_up_position).ok())
                 .is_some_and(|ordering| ordering != Ordering::Less)
         };
-        // A joiner also reports non-Primary, but may still lack what was committed before it joined.
-        // So may a member that has left because it cannot apply.
-        let may_lag =
-            self.member_state.join.pending.is_some() || self.wsrep.as_ref().is_some_and(|w| w.is_self_isolated);
-        let is_current = self.is_non_primary() && !may_lag;
-        is_current || caught_up_position.is_some_and(has_reached)
+        caught_up_position.is_some_and(has_reached)
     }
 
     /// Returns whether this member is in a primary component whose origin its member state does not explain: the

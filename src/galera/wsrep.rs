@@ -204,6 +204,12 @@ impl WsrepStatus {
             .then(|| self.sorted_addresses() == other.sorted_addresses())
     }
 
+    /// Returns whether `incoming_addresses` lists a member with this IP address or DNS name.
+    pub fn lists_host(&self, address: &str) -> bool {
+        let mut hosts = self.incoming_addresses.split(',').filter_map(|entry| Some(entry.trim().rsplit_once(':')?.0));
+        hosts.any(|host| host.trim_matches(['[', ']']) == address)
+    }
+
     fn sorted_addresses(&self) -> Vec<&str> {
         let mut addresses: Vec<&str> = self.incoming_addresses.split(',').map(str::trim).collect();
         addresses.sort_unstable();

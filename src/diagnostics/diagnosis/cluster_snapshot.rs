@@ -179,10 +179,7 @@ impl<'a> ClusterSnapshot<'a> {
     /// lists it or because the cluster size leaves no other possibility.
     pub(super) fn is_in_primary_component(&self, peer: &PeerStatus) -> bool {
         let Some(primary) = self.primary_component() else { return false };
-        let listed = self.primary_members().any(|(_, wsrep)| {
-            let hosts = wsrep.incoming_addresses.split(',').filter_map(|a| Some(a.trim().rsplit_once(':')?.0));
-            hosts.into_iter().any(|host| host.trim_matches(['[', ']']) == peer.member.address)
-        });
+        let listed = self.primary_members().any(|(_, wsrep)| wsrep.lists_host(&peer.member.address));
         let counted = usize::try_from(primary.data_member_count).unwrap_or_default();
         // A joiner, or a member whose wsrep status cannot be read, may also account for the cluster size.
         let may_be_counted = |o: &Observation| match server_state(o) {

@@ -40,7 +40,7 @@ pub struct PeerRecords {
     /// Number of `known_members` that were outside the component when this member was last Synced.
     pub absent_count: usize,
     /// Names of the peers that announced a graceful leave, so that their absence is not treated as a failure. A name is
-    /// removed at Synced once that peer is back in the component.
+    /// removed as soon as that peer is in a primary view again.
     pub gracefully_departed: Vec<String>,
     /// Whether a peer may have joined and left the primary component before this member could add it to
     /// `known_members`, which is updated only at Synced. Set when the primary view shrinks from a size larger than that

@@ -350,6 +350,11 @@ impl MemberState {
         }
     }
 
+    /// Records that a peer is in the primary view again, so that its next absence counts as a failure.
+    pub fn record_peer_return(&mut self, member: &str) {
+        self.0.peers.gracefully_departed.retain(|name| name != member);
+    }
+
     /// Resets the member state after the local data was abandoned or quarantined. Keeps only the epoch history, the
     /// bootstrap intents, the known members and the repair source.
     pub fn reset_local_data_fields(&mut self) {

@@ -35,6 +35,7 @@ use super::transitions::{PcRecoveryBaseline, ServerProbeResult, StartOptions};
 use super::{FAST_POLL_INTERVAL, POLL_INTERVAL, Supervisor, SupervisorStage};
 use crate::log_event::LogEvent;
 use crate::rules::start_decision::{NonPrimaryDecision, decide_without_primary};
+use crate::state::MemberState;
 use crate::types::observation::{SqlProbe, StartMode};
 use crate::types::position_status::UnknownPositionDetail;
 use crate::types::server_process::ProcessId;
@@ -293,8 +294,19 @@ impl Supervisor {
         let Some(wsrep) = wsrep else { return };
         self.last_known_position = wsrep.position().or(self.last_known_position);
         let resolve_origin = server.post_sync.on_sql_probe(&wsrep, now);
-        if let Some(position) = server.post_sync.take_durable_position(&wsrep, &self.member_state, now) {
-            self.update_state(|state| state.set_durable_position(position), AfterEffects::LogFailure);
+        let durable_position = server.post_sync.take_durable_position(&wsrep, &self.member_state, now);
+        // Only a new view shows a return. A probe can still show the view that a peer has just left.
+        let is_new_primary_view = has_view_changed && wsrep.is_primary() && wsrep.is_address_list_current();
+        let in_view =
+            self.settings.cluster.members.iter().filter(|m| is_new_primary_view && wsrep.lists_host(&m.address));
+        let departed = &self.member_state.peers.gracefully_departed;
+        let returned: Vec<String> = in_view.map(|m| m.name.clone()).filter(|name| departed.contains(name)).collect();
+        if durable_position.is_some() || !returned.is_empty() {
+            let record = |state: &mut MemberState| {
+                durable_position.into_iter().for_each(|position| state.set_durable_position(position));
+                returned.iter().for_each(|name| state.record_peer_return(name));
+            };
+            self.update_state(record, AfterEffects::LogFailure);
         }
         if has_view_changed {
             self.log(view_changed_event(&wsrep));

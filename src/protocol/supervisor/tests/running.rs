@@ -195,6 +195,14 @@ fn non_primary_member_coordinates_unless_it_is_fenced_or_stopping() {
 }
 
 #[test]
+fn graceful_departure_is_forgotten_once_a_new_view_has_the_peer() {
+    let mut vm =
+        adopted(false, |state| ["mysql/1", "mysql/2"].iter().for_each(|name| state.record_peer_departure(name, false)));
+    vm.probe(primary_member(0, 9, &[0, 1]).wsrep.map(Box::new));
+    assert_eq!(vm.state.peers.gracefully_departed, ["mysql/2"]);
+}
+
+#[test]
 fn origin_is_recorded_only_for_the_current_view() {
     let (mut in_new_view, mut disk_full) = (TestExecutor::synced(), TestExecutor::synced());
     in_new_view.sample.local.disk.saved_view = saved_view(0, 8, &[0, 1]);

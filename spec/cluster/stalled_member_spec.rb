@@ -49,6 +49,19 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
     expect(open_members).to eq([current_writer] - [writer])
   end
 
+  it 'does not block the recovery from a crash while it is out for a full disk', :gate do
+    other = (lab.members - [writer, standby]).first
+    with_client_load('a crash beside a full disk') do
+      stalls.full_disk(standby) do
+        expect_removal(standby, 'disk_full')
+        wait('both members to persist their view') { [writer, other].all? { |member| persisted_view_size(member) == 2 } }
+        lab.kill(other)
+        wait('the writer to lose quorum') { !synced?(writer) }
+        expect_writes_without(standby)
+      end
+    end
+  end
+
   it 'leaves while its disk is full, and returns with its reserve, also after a restart of its agent' do
     with_client_load('a full disk') do
       stalls.full_disk(standby) do

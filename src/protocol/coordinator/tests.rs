@@ -43,7 +43,10 @@ impl Run {
     /// Starts an attempt and lets its first fence request fail. Returns what follows the attempt.
     fn fail_attempt(&mut self) -> String {
         assert_eq!(self.poll(&all_down()), "Fence");
-        self.feed(CommandResult::Refused("down".into()));
+        for result in [CommandResult::Refused("down".into()), CommandResult::Done, CommandResult::Done] {
+            self.feed(result);
+        }
+        self.poll(&all_down());
         assert_eq!(self.coordinator.next_command(), Ok(CoordinatorCommand::Unfence(None)));
         self.feed(CommandResult::Done)
     }
@@ -160,10 +163,13 @@ fn last_failed_attempt_is_followed_by_one_poll_and_no_further_attempt() {
 #[test]
 fn automatic_recovery_neither_retries_nor_follows() {
     let other = CoordinatorIdentity { operation_id: OPERATION_ID, owner: "errand".into() };
-    for result in [CommandResult::Refused("down".into()), CommandResult::FencedByOther(other)] {
-        let coordinator = Coordinator::for_single_attempt(BootstrapAttempt::new(Uuid::from_u128(1), None, &[0, 1, 2]));
+    let refused = vec![CommandResult::Refused("down".into()), CommandResult::Polled(all_down())];
+    for results in [refused, vec![CommandResult::FencedByOther(other)]] {
+        let coordinator = Coordinator::for_single_attempt(BootstrapAttempt::new(Uuid::from_u128(1), None, &[0]));
         let mut run = Run { coordinator, ..Run::new(ERRAND, None) };
-        assert_eq!([run.feed(result), run.feed(CommandResult::Done)], ["Unfence", "Attempted"]);
+        let commands: Vec<String> =
+            results.into_iter().chain([CommandResult::Done]).map(|result| run.feed(result)).collect();
+        assert_eq!(commands[commands.len() - 2..], ["Unfence", "Attempted"]);
     }
 }
 

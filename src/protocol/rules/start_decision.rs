@@ -289,7 +289,7 @@ impl fmt::Display for WaitReason {
                 write!(f, "{} is primary, but has not recorded the cluster's first epoch yet", format_names(members))
             }
             WaitReason::AwaitingMerge(members) => {
-                write!(f, "{} is primary, and Galera will merge this member once it reconnects", format_names(members))
+                write!(f, "{} is primary, and this member rejoins once it reconnects", format_names(members))
             }
             WaitReason::NoPrimary(wait) => wait.fmt(f),
             WaitReason::Maintenance { blocked_by, deferred } => write!(f, "{blocked_by}; otherwise: {deferred}"),
@@ -493,8 +493,11 @@ fn decide_without_primary_ignoring_maintenance(
         },
         BootstrapPlan::Wait(wait_reason) => NoPrimaryReason::Transient(wait_reason),
         BootstrapPlan::Refuse(refusal) => NoPrimaryReason::NoProof(refusal, peer_positions(others)),
+        // A member that was removed for a stall stays out until its agent ends the isolation.
         BootstrapPlan::PrimaryExists { primary, .. }
-            if own.process.is_some() && primary.epochs.group_name() != own.member_state.epoch_history.group_name() =>
+            if own.process.is_some()
+                && !own.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_self_isolated)
+                && primary.epochs.group_name() != own.member_state.epoch_history.group_name() =>
         {
             return NonPrimaryDecision::Restart(PrimaryInNewGroup(primary.members));
         }

@@ -112,8 +112,8 @@ pub enum BootstrapRetryReason {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum JoinFailure {
     Unreachable,
-    /// The operator excluded the member and it could not be fenced, so its supervisor decides on its own whether to
-    /// join.
+    /// The member is a bystander, or the operator excluded it and it could not be fenced. Its supervisor decides on its
+    /// own whether to join.
     Excluded,
     Refused(String),
     Stalled(JoinStall),

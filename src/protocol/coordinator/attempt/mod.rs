@@ -9,7 +9,7 @@
 //! | `Fence` | Fence the reachable members one at a time, in the same order for every coordinator |
 //! | `Precheck` | Poll all members, and finish if a primary component exists or no proof holds |
 //! | `PreBootstrap` | Save an incident report, run the operator's hooks (which can veto), and renew the fences |
-//! | `Repoll`, `StopMembers` | If the proof still holds, stop every `mariadbd` and wait for position recovery |
+//! | `Repoll`, `StopMembers` | If the proof still holds, stop `mariadbd` and wait for position recovery |
 //! | `Decide` | Evaluate the proof again, on observations of the fenced members |
 //! | `Bootstrap` | Persist the intent on the other members, then bootstrap ([`BootstrapSequence`]) |
 //! | `AwaitPrimary` | Wait until the bootstrapped member is Synced |
@@ -26,14 +26,14 @@
 //!
 //! - **At most one coordinator controls a member.** A member grants one fence at a time. All coordinators fence in the
 //!   same order and give way at the first conflict, so the one that fences the first member gets them all.
-//! - **The proof is still true at the bootstrap.** The deciding poll happens after all reachable members are fenced and
-//!   stopped, so no position can advance. Members accept commands only under an unexpired fence, and an expired fence
-//!   cannot be renewed. A coordinator that was paused for too long is therefore refused, and
-//!   must start again with a new proof.
+//! - **The proof is still true at the bootstrap.** The deciding poll happens after the members that the proof needs are
+//!   fenced and stopped, so no position can advance. Members accept commands only under an unexpired fence, and an
+//!   expired fence cannot be renewed. A coordinator that was paused for too long is therefore refused, and must start
+//!   again with a new proof.
 //! - **An operation bootstraps a member at most once.** The member marks its fence as consumed on disk before it starts
 //!   `mariadbd`, so a duplicate command has no effect.
-//! - **No bootstrap goes unrecorded.** Every other fenced member persists the bootstrap intent first. If the
-//!   bootstrapped member commits alone and is then lost, the intent blocks any later automatic proof.
+//! - **No bootstrap goes unrecorded.** Every other fenced member, except a bystander, persists the bootstrap intent
+//!   first. If the bootstrapped member commits alone and is then lost, the intent blocks any later automatic proof.
 //! - **A primary component is not stopped.** Stop commands follow a poll, and the coordinator finishes if that poll
 //!   shows a primary component.
 //! - **Observations count, not replies.** A command or its reply may be lost. Stop and join commands are resent when a
@@ -78,6 +78,10 @@ pub struct BootstrapAttempt {
     fence_requested: Vec<usize>,
     /// Members that confirmed the fence.
     fenced: Vec<usize>,
+    /// Members that refused the fence, with the reason. The attempt continues only if the proof does not need them.
+    fence_refusals: Vec<(usize, String)>,
+    /// The [bystanders](BootstrapProof::bystanders) of the proof on the running members. They are not stopped.
+    bystanders: Vec<usize>,
     /// Time of the last attempt to renew the fences, successful or not.
     renewal_attempted_at: Duration,
     /// Whether the fences must be renewed before the next command of `step`.
@@ -179,6 +183,8 @@ impl BootstrapAttempt {
             force,
             fence_requested,
             fenced,
+            fence_refusals: Vec::new(),
+            bystanders: Vec::new(),
             renewal_attempted_at: Duration::ZERO,
             renewal_due: false,
             step,
@@ -340,12 +346,10 @@ impl BootstrapAttempt {
         match step {
             AttemptStep::Fence(queue) => {
                 self.fence_requested.push(queue.head);
-                // Continue without a member that the operator excluded and that cannot be fenced, for example because
-                // its disk is read-only.
-                match self.is_excluded(queue.head, context) {
-                    true => queue.advance().map_or(AttemptStep::Precheck, AttemptStep::Fence),
-                    false => AttemptStep::Finished(AttemptOutcome::FenceFailed(queue.head, reason)),
+                if !self.is_excluded(queue.head, context) {
+                    self.fence_refusals.push((queue.head, reason));
                 }
+                queue.advance().map_or(AttemptStep::Precheck, AttemptStep::Fence)
             }
             AttemptStep::PreBootstrap(_) => AttemptStep::Finished(AttemptOutcome::Vetoed(reason)),
             AttemptStep::StopMembers(stopping) => AttemptStep::StopMembers(stopping.on_command_sent(Some(reason))),
@@ -366,12 +370,20 @@ impl BootstrapAttempt {
             AttemptStep::StopMembers(_) if has_primary_component(peers) => self.precheck(peers, context),
             // The hooks may have taken long, and no server is stopped without a proof.
             AttemptStep::Repoll => match self.precheck(peers, context) {
-                AttemptStep::PreBootstrap(_) => {
+                AttemptStep::PreBootstrap(proof) => {
+                    self.bystanders = bystander_indexes(&proof, context.cluster);
                     MemberStopTracker::new(&self.members_to_stop(peers, context), peers, context)
                         .map_or_else(|| self.decide_bootstrap(peers, context), AttemptStep::StopMembers)
                 }
                 finished => finished,
             },
+            // A member that is slow to stop becomes a bystander, if the proof holds without it.
+            AttemptStep::StopMembers(stopping)
+                if stopping.is_overdue(context.now)
+                    && self.evaluate_proof(peers, FenceCheck::RequireFencedBy(self.operation_id), context).is_ok() =>
+            {
+                AttemptStep::Decide
+            }
             AttemptStep::StopMembers(stopping) => {
                 match stopping.on_poll(&self.members_to_stop(peers, context), peers, context) {
                     Ok(Some(stopping)) => AttemptStep::StopMembers(stopping),
@@ -415,17 +427,23 @@ impl BootstrapAttempt {
         if let Some(members) = primary_member_names(peers) {
             return AttemptStep::Finished(AttemptOutcome::AlreadyPrimary(members));
         }
-        match self.evaluate_proof(peers, FenceCheck::AssumeFenced, context) {
-            Ok(proof) => AttemptStep::PreBootstrap(Box::new(proof)),
-            Err(refusal) => AttemptStep::Finished(AttemptOutcome::NoProof(refusal)),
+        let proof = self.evaluate_proof(peers, FenceCheck::AssumeFenced, context);
+        let bystanders = proof.as_ref().map(|proof| bystander_indexes(proof, context.cluster)).unwrap_or_default();
+        match (self.fence_refusals.iter().find(|(member, _)| !bystanders.contains(member)), proof) {
+            (Some((member, reason)), _) => AttemptStep::Finished(AttemptOutcome::FenceFailed(*member, reason.clone())),
+            (None, Ok(proof)) => AttemptStep::PreBootstrap(Box::new(proof)),
+            (None, Err(refusal)) => AttemptStep::Finished(AttemptOutcome::NoProof(refusal)),
         }
     }
 
-    fn decide_bootstrap(&self, peers: &[PeerStatus], context: &CoordinatorContext) -> AttemptStep {
+    fn decide_bootstrap(&mut self, peers: &[PeerStatus], context: &CoordinatorContext) -> AttemptStep {
         let proof = match self.evaluate_proof(peers, FenceCheck::RequireFencedBy(self.operation_id), context) {
             Ok(proof) => proof,
             Err(refusal) => return AttemptStep::Finished(AttemptOutcome::NoProof(refusal)),
         };
+        // A bystander may be unable to persist the intent, or to renew its fence.
+        let bystanders = bystander_indexes(&proof, context.cluster);
+        self.fenced.retain(|member| !bystanders.contains(member));
         match BootstrapSequence::from_proof(&proof, &self.fenced, context.cluster, context.epoch_id) {
             Some(sequence) => {
                 let new_cluster = self.plan_new_cluster(proof, sequence.bootstrap_member(), peers, context);
@@ -441,7 +459,10 @@ impl BootstrapAttempt {
         fence_check: FenceCheck,
         context: &CoordinatorContext,
     ) -> Result<BootstrapProof, BootstrapRefused> {
-        check_bootstrap(&BootstrapEvidence::new(context.cluster, peers, fence_check), self.force.as_ref())
+        let refused = self.fence_refusals.iter().filter_map(|(member, _)| context.cluster.members.get(*member));
+        let evidence = BootstrapEvidence::new(context.cluster, peers, fence_check)
+            .with_unfenceable(refused.map(|member| member.name.clone()).collect());
+        check_bootstrap(&evidence, self.force.as_ref())
     }
 
     /// Plans the join order. Members with data join concurrently, because they can use IST. Members that need an SST
@@ -490,6 +511,7 @@ impl BootstrapAttempt {
         self.fenced
             .iter()
             .copied()
+            .filter(|member| !self.bystanders.contains(member))
             .filter(|member| !self.is_excluded(*member, context) || is_running(*member))
             .collect()
     }
@@ -498,6 +520,10 @@ impl BootstrapAttempt {
         let name = context.cluster.members.get(member).map(|m| m.name.as_str());
         self.force.as_ref().zip(name).is_some_and(|(force, name)| force.accepts_loss_of(name))
     }
+}
+
+fn bystander_indexes(proof: &BootstrapProof, cluster: &ClusterTopology) -> Vec<usize> {
+    proof.bystanders().filter_map(|name| cluster.members.iter().position(|member| member.name == name)).collect()
 }
 
 /// Returns whether any member is primary, also in a split brain.

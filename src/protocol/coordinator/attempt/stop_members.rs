@@ -4,12 +4,14 @@
 use std::time::Duration;
 
 use super::{BootstrapFailure, CoordinatorContext, MemberQueue, RESEND_INTERVAL, find_peer};
+use crate::rules::bootstrap::BYSTANDER_GRACE_SECS;
 use crate::types::observation::peer_status::total_position_recovery_progress;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 /// Tracks the members that the coordinator is waiting on to stop and recover their positions.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct MemberStopTracker {
+    started_at: Duration,
     last_progress_at: Duration,
     /// Highest total of the members' position recovery progress counters seen so far.
     recovery_progress: u64,
@@ -31,6 +33,7 @@ impl MemberStopTracker {
         let recipients = Some(MemberQueue::from_slice(&pending)?);
         let recovery_progress = total_position_recovery_progress(peers);
         Some(MemberStopTracker {
+            started_at: context.now,
             last_progress_at: context.now,
             recovery_progress,
             pending,
@@ -38,6 +41,11 @@ impl MemberStopTracker {
             last_sent_at: context.now,
             last_refusal: None,
         })
+    }
+
+    /// Returns whether the coordinator has waited long enough for members that the proof does not need.
+    pub(super) fn is_overdue(&self, now: Duration) -> bool {
+        now.saturating_sub(self.started_at).as_secs() >= BYSTANDER_GRACE_SECS
     }
 
     pub(super) fn pending_members(&self) -> &[usize] {

@@ -231,7 +231,12 @@ fn coordinator_stops_before_bootstrap_when_a_precondition_fails() {
     let fenced_then = |more: Vec<CommandResult>| all_fenced().into_iter().chain(more).collect::<Vec<_>>();
     let rows = [
         (None, vec![CommandResult::FencedByOther(other())], "OtherCoordinator", "the first fence is taken"),
-        (None, vec![CommandResult::Done, refused()], "FenceFailed(1", "every reachable member must be fenced"),
+        (
+            None,
+            vec![CommandResult::Done, refused(), CommandResult::Done, all_down()],
+            "FenceFailed(1",
+            "every member that the proof needs must be fenced",
+        ),
         (Some(without("mysql/0")), vec![refused()], "fence 1", "an excluded member need not be fenced"),
         (None, fenced_then(vec![poll_synced(&[0, 1, 2])]), "AlreadyPrimary", "the cluster recovered meanwhile"),
         (

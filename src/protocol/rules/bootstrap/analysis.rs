@@ -6,7 +6,9 @@ use galera::position::{ComparablePositions, Position};
 use galera::uuid::Uuid;
 
 use super::details::{HistoryDivergence, MemberBlockerOrLoss};
-use super::evidence::{BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, merge_epoch_histories};
+use super::evidence::{
+    BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, is_left_behind, merge_epoch_histories,
+};
 use super::refusal::BootstrapRefused;
 use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
@@ -80,6 +82,10 @@ impl<'a> BootstrapAnalysis<'a> {
                 PositionStatus::Unknown { detail, .. } => unknown_positions
                     .push((observation.member.name.clone(), MemberBlockerOrLoss::PositionUnknown(detail.clone()))),
             }
+        }
+        // A member that was left behind has none of the latest epoch's commits, and keeps its own.
+        if candidates.iter().any(|candidate| is_in_latest_epoch(candidate.observation, &epoch_history)) {
+            candidates.retain(|candidate| !is_left_behind(candidate.observation, &epoch_history));
         }
         Ok(BootstrapAnalysis {
             candidates,

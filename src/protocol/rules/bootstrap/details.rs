@@ -245,6 +245,8 @@ pub enum ProofNote {
     EmptyAndNotInLastView(String),
     UnreachableAndLeftEarlier(String),
     UnreachableAndNotInLastView(String),
+    /// The member is reachable, but cannot take part in the bootstrap.
+    Bystander(String),
     /// Only a minority of the members records this forced bootstrap. The others could bootstrap a second cluster until
     /// they reach a member that knows of it.
     NoMajorityNotified {
@@ -266,6 +268,9 @@ impl fmt::Display for ProofNote {
             }
             ProofNote::UnreachableAndNotInLastView(member) => {
                 write!(f, "{member} is not reachable; it was not in the last primary view")
+            }
+            ProofNote::Bystander(member) => {
+                write!(f, "{member} cannot take part, and is not needed: it was not in the last primary view")
             }
             ProofNote::NoMajorityNotified { bootstrapped, not_notified } => {
                 let (them, they) = if not_notified.len() == 1 { ("it", "it") } else { ("them", "they") };

@@ -5,6 +5,7 @@
 //! - No reachable member is primary, and all have the same cluster name.
 //! - No unreachable member shows a sign of life. It could be primary and serve clients.
 //! - Every reachable member has a supervisor and a readable member state, and is fenced if [`FenceCheck`] requires it.
+//!   A [bystander](super::bystander) is exempt.
 //! - No bootstrap intent is unresolved. A coordinator records an intent on the other members before it bootstraps one.
 //!   If the outcome is unknown, that member may have committed on its own, and no view or position of the other members
 //!   would show it.
@@ -37,6 +38,8 @@ pub struct BootstrapEvidence<'a> {
     pub(super) peers: &'a [PeerStatus],
     pub(super) reachable: Vec<&'a Observation>,
     pub(super) fence_check: FenceCheck,
+    /// Members that have refused the coordinator's fence.
+    pub(super) unfenceable: Vec<String>,
 }
 
 impl<'a> BootstrapEvidence<'a> {
@@ -50,7 +53,12 @@ impl<'a> BootstrapEvidence<'a> {
             peers,
             reachable: peers.iter().filter_map(PeerStatus::observation).collect(),
             fence_check,
+            unfenceable: Vec::new(),
         }
+    }
+
+    pub fn with_unfenceable(self, unfenceable: Vec<String>) -> BootstrapEvidence<'a> {
+        BootstrapEvidence { unfenceable, ..self }
     }
 
     pub(super) fn configured_member(&self, observation: &Observation) -> Option<&'a Member> {
@@ -335,6 +343,17 @@ pub fn commits_outside_epoch_history(
 ) -> ExtraCommits {
     let state = &observation.member_state;
     history.commits_missing_from_cluster(position, state.epoch_id_at(position), &state.epoch_history)
+}
+
+/// Returns whether the member has commits that the cluster has already continued without: its join was refused, or an
+/// operator excluded it.
+pub(super) fn is_left_behind(observation: &Observation, history: &EpochHistory) -> bool {
+    let data = &observation.member_state.data;
+    let mut later_epochs = history.epochs().iter().rev().take_while(|epoch| Some(epoch.id) != data.epoch_id);
+    let has_extra_commits = |at| commits_outside_epoch_history(observation, at, history) != ExtraCommits::None;
+    let is_excluded = later_epochs.any(|epoch| epoch.excludes(&observation.member.name));
+    (data.divergence.is_some() || is_excluded)
+        && observation.position_status.upper_bound().is_some_and(has_extra_commits)
 }
 
 pub(super) fn check_none_is_primary<'a>(

@@ -49,11 +49,13 @@
 //! - `evidence`: the input of the rules, and their common preconditions.
 //! - `analysis`, `candidate`: facts derived from the evidence, and the choice among the most advanced
 //!   members.
+//! - `bystander`: lets a proof do without a reachable member that cannot take part.
 //! - `refusal`, `details`: the explanations shown when there is no proof.
 //! - `force_expiry`: limits a forced bootstrap to a single use.
 //! - [`plan`]: chooses between waiting, PC recovery and a bootstrap.
 
 mod analysis;
+mod bystander;
 mod candidate;
 mod details;
 mod every_member_seen;
@@ -74,6 +76,7 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use self::analysis::BootstrapAnalysis;
+pub use self::bystander::BYSTANDER_GRACE_SECS;
 pub use self::details::{ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 pub use self::evidence::{
     BootstrapEvidence, FenceCheck, commits_outside_epoch_history, find_members_missing_from_config, is_in_latest_epoch,
@@ -172,6 +175,14 @@ impl BootstrapProof {
         &self.notes
     }
 
+    /// Returns the reachable members that the bootstrap leaves alone, because they cannot take part.
+    pub fn bystanders(&self) -> impl Iterator<Item = &str> {
+        self.notes.iter().filter_map(|note| match note {
+            ProofNote::Bystander(member) => Some(member.as_str()),
+            _ => None,
+        })
+    }
+
     /// Returns the members that a forced bootstrap excludes, each with the data that may be lost.
     pub fn excluded_members(&self) -> &[ExcludedMember] {
         &self.excluded
@@ -221,6 +232,10 @@ pub fn check_bootstrap(
 pub fn find_automatic_proof(evidence: &BootstrapEvidence) -> Result<BootstrapProof, BootstrapRefused> {
     evidence.check_no_primary_or_cluster_name_mismatch()?;
     evidence.check_unreachable_members_are_down()?;
+    bystander::prove_without_bystanders(evidence).map_or_else(|| prove_with_all_reachable(evidence), Ok)
+}
+
+fn prove_with_all_reachable(evidence: &BootstrapEvidence) -> Result<BootstrapProof, BootstrapRefused> {
     evidence.check_members_supervised_fenced_and_readable()?;
     evidence.check_no_unresolved_intents()?;
     let analysis = BootstrapAnalysis::from_evidence(evidence)?;

@@ -18,8 +18,7 @@ use crate::types::position_status::PositionStatus;
 
 /// Seconds for which the Galera view must be unchanged before several running members count as having lost quorum.
 ///
-/// This exceeds `evs.inactive_timeout` and the 10 s within which Galera merges components automatically. A sole
-/// survivor does not wait, because it has no peer to merge with.
+/// This exceeds `evs.inactive_timeout` and the 10 s within which Galera merges components automatically.
 pub const STABLE_VIEW_SECS: u64 = 20;
 /// The same, if every member has reported that it lacks quorum, so that only a merge remains to be waited for.
 const MERGE_SECS: u64 = 10;
@@ -131,18 +130,29 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
         return BootstrapPlan::Wait(BootstrapWaitReason::PcRecovery(members));
     }
     let stable_view_secs = match observations().filter(|o| o.is_non_primary()).count() {
+        // A single running member has no reachable peer to merge with.
         1 => 0,
         count if count == cluster.members.len() => MERGE_SECS,
         _ => STABLE_VIEW_SECS,
     };
-    let busy: Vec<BusyMemberActivity> = observations().filter_map(|o| busy_reason(o, stable_view_secs)).collect();
+    let proof = find_automatic_proof(&BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced));
+    let is_bystander =
+        |o: &&Observation| proof.iter().flat_map(BootstrapProof::bystanders).any(|name| name == o.member.name);
+    let merge_secs = |o: &Observation| if has_lost_a_member_of_its_view(o, peers) { 0 } else { stable_view_secs };
+    let busy: Vec<BusyMemberActivity> =
+        observations().filter(|o| !is_bystander(o)).filter_map(|o| busy_reason(o, merge_secs(o))).collect();
     if !busy.is_empty() {
         return BootstrapPlan::Wait(BootstrapWaitReason::MembersBusy(busy));
     }
-    match find_automatic_proof(&BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced)) {
-        Ok(proof) => BootstrapPlan::Bootstrap(proof),
-        Err(refusal) => BootstrapPlan::Refuse(refusal),
-    }
+    proof.map_or_else(BootstrapPlan::Refuse, BootstrapPlan::Bootstrap)
+}
+
+/// Returns whether a member of the last primary view of `survivor` has stopped. Galera makes a component without quorum
+/// primary again only when all of those members have reconnected, so waiting for that is pointless.
+fn has_lost_a_member_of_its_view(survivor: &Observation, peers: &[PeerStatus]) -> bool {
+    let stopped = peers.iter().filter_map(PeerStatus::observation).filter(|o| o.process.is_none());
+    let mut stopped_uuids = stopped.filter_map(|o| Some(o.member_state.last_view.view.as_ref()?.my_uuid));
+    survivor.last_primary_view().is_some_and(|view| stopped_uuids.any(|uuid| view.contains_member(uuid)))
 }
 
 fn busy_reason(observation: &Observation, stable_view_secs: u64) -> Option<BusyMemberActivity> {

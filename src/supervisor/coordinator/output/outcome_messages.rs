@@ -76,7 +76,7 @@ impl<'a> MemberMessageFormatter<'a> {
             JoinFailure::Refused(reason) => format!("{}: {reason}", self.member_name(member)),
             JoinFailure::Excluded => {
                 format!(
-                    "{}: excluded by the operator; its galera-start decides whether to join ({})",
+                    "{}: not part of the bootstrap; its galera-start decides whether to join ({})",
                     self.member_name(member),
                     self.activity_by_index(member)
                 )

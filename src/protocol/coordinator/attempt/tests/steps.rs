@@ -3,7 +3,7 @@
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
 use super::*;
-use crate::fixtures::{empty_member, non_primary_member};
+use crate::fixtures::{empty_member, non_primary_member, saved_view};
 use crate::types::observation::{StartMode, SupervisedServerStatus, SupervisorPhase};
 
 impl CoordinatorHarness {
@@ -136,6 +136,32 @@ fn stop_is_awaited_while_it_makes_progress() {
     assert_eq!(stopping.on_poll(&[0], &[reachable(recovering(5))], &context_at(&cluster, 191)), Err(timed_out));
 }
 
+/// Returns a poll in which `mysql/0` and `mysql/1` are the last view, and are fenced and stopped.
+fn last_view_beside(third: Observation) -> CommandResult {
+    let in_view = |n| stopped_and_fenced(n).with_saved_view(saved_view(n, 7, &[0, 1])).caught_up_with_view();
+    CommandResult::Polled([in_view(0), in_view(1), third].map(reachable).to_vec())
+}
+
+// Covers: H14
+#[test]
+fn member_outside_the_last_view_does_not_block_by_refusing_the_fence() {
+    let (done, poll) =
+        (|| CommandResult::Done, || last_view_beside(non_primary_member(2, 8, 1).with_phase(SupervisorPhase::Serving)));
+    let commands =
+        CoordinatorHarness::new(None).feed([done(), done(), refusal_result(), poll(), done(), done(), poll(), done()]);
+    assert_eq!(commands[6..], ["intent 1", "poll [1]"]);
+}
+
+#[test]
+fn member_outside_the_last_view_gets_only_seconds_to_stop() {
+    let poll = || last_view_beside(non_primary_member(2, 8, 1).fenced_while_serving());
+    let mut harness = CoordinatorHarness::new(None).run_to_decision(poll());
+    assert_eq!(harness.describe_next(), "stop 2");
+    assert_eq!(harness.feed([CommandResult::Done, poll()]), ["poll [0, 1, 2]"; 2]);
+    harness.now_secs = 5;
+    assert_eq!(harness.feed([poll(), poll(), CommandResult::Done]), ["poll", "intent 1", "poll [1]"]);
+}
+
 #[test]
 fn survivor_is_stopped_before_the_decision() {
     let survivor = non_primary_member(0, 9, 1).fenced_while_serving();
@@ -219,7 +245,7 @@ fn members_with_data_join_before_empty_members() {
         ),
     ];
     check_all_rows(rows, |(first, third, fenced_count, join_batches, join_failure, case)| {
-        let coordinator = BootstrapAttempt {
+        let mut coordinator = BootstrapAttempt {
             fenced: (0..fenced_count).collect(),
             ..BootstrapAttempt::new(OPERATION_ID, force_without_third(), &[])
         };

@@ -87,6 +87,12 @@ fn non_primary_server_restarts_only_if_group_name_changed() {
     let rows = [
         (non_primary_member(0, 9, 1), Some("apart"), true, "the primary component has a new group name"),
         (non_primary_member(0, 9, 1), None, false, "Galera merges under the same group name"),
+        (
+            non_primary_member(0, 9, 1).with_wsrep(|w| w.is_self_isolated = true),
+            Some("apart"),
+            false,
+            "it would stall the others again",
+        ),
         (down_member(0, 9), Some("apart"), false, "mariadbd is already stopped"),
     ];
     check_all_rows(rows, |(own, group, restarts, case)| {

@@ -306,6 +306,41 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
   end
 
+  describe 'if Galera rolls the cluster back' do
+    KEEP_GROUP_NAME = 'for a; do shift; [[ $a == --wsrep?cluster?name=* ]] || set -- "$@" "$a"; done'
+
+    # The wrapper defeats the new group name, as a manual start could.
+    it 'elects no writer, reports the missing commits, and restores them by the printed steps' do
+      with_program_wrappers([0, 1, 2], 'mariadbd', KEEP_GROUP_NAME) do
+        write(0, 'before the rollback')
+        expect_nothing_lost
+        crash_and_bootstrap
+        # The splits raise the view number of the two above that of mysql/2, but not their configuration number.
+        steps = %w[restart restart restart crash split split split split split split:outage]
+        Chaos::StaleNode.new(lab, 2, ->(_) {}).run(steps) { |member| write(member, "rolled back #{SecureRandom.hex(4)}") }
+        wait('the rollback') { reversed_history == %w[mysql/0 mysql/1] }
+      end
+      status = wait('the diagnosis') { ctl(0, 'status').then { |result| result if result.text.include?('CommitsMissing') } }
+      expect(ctl(0, 'rejoin').text).to include('a rejoin would discard them')
+      expect([status.status, status.text]).to match([12, a_string_matching(/commits are missing/)])
+      expect(status.text).not_to match(/vote|abandon-data/)
+      10.times { expect(observation(2).dig('writer', 'phase')).to eq('closed'); sleep 0.3 }
+      lab.monit(2, 'stop', 'mariadb')
+      wait('mysql/2 to stop') { lab.mariadbd(2).nil? }
+      source = status.text[%r{galera-ctl bootstrap (mysql/\d)}, 1]
+      forced = ctl(source, 'bootstrap', source, '--accept-missing', 'mysql/2')
+      expect(forced.text).to include("#{source} was bootstrapped"), forced.to_s
+      start_all
+      other = (%w[mysql/0 mysql/1] - [source]).first
+      wait_healthy_among([source, 2])
+      expect_nothing_lost([source, 2])
+      expect(ctl(source, 'status').text).not_to include('CommitsMissing')
+      expect(ctl(other, 'rejoin', '--abandon-data')).to be_ok
+      wait_healthy
+      expect_nothing_lost
+    end
+  end
+
   describe 'without a proof' do
     # Covers: H13, G10
     it 'waits for a crashed member whose commits the other two had received but not applied', :gate do

@@ -288,7 +288,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     report = expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' },
                             screen: [%r{mysql/1 \S+ z2 - Inconsistent}, /lost an inconsistency vote over table x.t and was removed.*Its data is kept until an operator decides/])
     expect(report['warnings'].map { |w| w['message'] }).not_to include(/cannot reach/)
-    wait_detail('mysql/1', /the cluster voted this member out as inconsistent/)
+    wait_detail('mysql/1', /Galera removed this member as inconsistent/)
     lab.monit(1, 'restart', 'mariadb')
     wait_detail('mysql/1', /refuse to join/)
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, screen: [/It may hold rows that no other member has. Its data is kept until an operator decides/])

@@ -58,6 +58,7 @@ RSpec.describe 'Alert rules' do
     'a minority that says DOWN' => [[diagnosis['Degraded', on: %w[mysql/0 mysql/2]], diagnosis['MembersUnreachable', 'DOWN', on: 'mysql/1'], ['mysql/1', unhealthy['non-primary']]],
                                     ['GaleraMemberDown mysql/1']],
     'a split brain' => [[diagnosis['SplitBrain', 'DOWN']], ['GaleraSplitBrain']],
+    'missing commits' => [[diagnosis['CommitsMissing', 'DOWN']], ['GaleraCommitsMissing']],
     'a split brain that one agent sees' => [[diagnosis['Degraded', on: %w[mysql/0 mysql/2]], diagnosis['SplitBrain', 'DOWN', on: 'mysql/1']], ['GaleraSplitBrain']],
     'a long SST' => [[diagnosis['Degraded'], ['mysql/1', { **member_code['Joining'], **unhealthy['joining'] }], ['mysql/2', { **member_code['Donor'], **unhealthy['not synced'] }]],
                      ['GaleraClusterDegraded']],

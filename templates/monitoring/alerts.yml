@@ -14,7 +14,7 @@ groups:
   - record: cluster:mariadb_galera_down:bool
     expr: |
       group by (deployment, cluster) (
-        mariadb_galera_diagnosis{code=~"SplitBrain|NilStateUuid|WritesStalled|ApplierDeadlock",verdict="DOWN"}
+        mariadb_galera_diagnosis{code=~"SplitBrain|CommitsMissing|NilStateUuid|WritesStalled|ApplierDeadlock",verdict="DOWN"}
       )
       or 0 * group by (deployment, cluster) (mariadb_galera_diagnosis{verdict=~"HEALTHY|DEGRADED"})
       or group by (deployment, cluster) (mariadb_galera_observed)
@@ -53,7 +53,7 @@ groups:
 
   # One alert covers every cause, so that a change of the diagnosis code during an outage does not reset the timer.
   - alert: GaleraClusterDown
-    expr: cluster:mariadb_galera_down:bool == 1 unless on (deployment, cluster) mariadb_galera_diagnosis{code="SplitBrain"}
+    expr: cluster:mariadb_galera_down:bool == 1 unless on (deployment, cluster) mariadb_galera_diagnosis{code=~"SplitBrain|CommitsMissing"}
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -69,6 +69,15 @@ groups:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} has a split brain
       description: Two primary components accept writes. Send all clients to one side now.
       runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/members-differ.md#splitbrain"
+
+  - alert: GaleraCommitsMissing
+    expr: group by (deployment, cluster) (mariadb_galera_diagnosis{code="CommitsMissing"})
+    for: 0m
+    labels: {severity: critical}
+    annotations:
+      summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is missing acknowledged commits
+      description: Galera continued from a node that was behind. Do not rejoin or recreate any member. Run `galera-ctl status`.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/members-differ.md#commitsmissing"
 
   # The verdict is DEGRADED as long as anything commits, however slowly. A joiner's catch-up ends without an operator.
   - alert: GaleraWritesStalled
@@ -192,7 +201,7 @@ groups:
         mariadb_galera_member_diagnosis{code="TableMissing"}
         or (
           mariadb_galera_diagnosis{code!="MembersDiffer",verdict!="HEALTHY"}
-          unless on (deployment, cluster) ALERTS{alertstate="firing",alertname=~"Galera(ClusterDown|WritesStalled|SplitBrain|JoinRefused|DiskFailing|MemberDown|MemberCrashLooping|TooManyConnections)"}
+          unless on (deployment, cluster) ALERTS{alertstate="firing",alertname=~"Galera(ClusterDown|WritesStalled|SplitBrain|CommitsMissing|JoinRefused|DiskFailing|MemberDown|MemberCrashLooping|TooManyConnections)"}
         )
       )
     for: 15m

@@ -18,8 +18,10 @@ use host::state::server_marker::ServerMarker;
 use host::{log, sql};
 use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
+use protocol::rules::missing_commits::lacks_commits_of;
 use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use protocol::types::cluster_topology::Member;
+use protocol::types::epoch::EpochHistory;
 use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
 use serde_json::json;
 use tokio::sync::watch;
@@ -87,6 +89,7 @@ pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::i
         publish: channels.publish,
         status: WriterStatus { member: config.instance.clone(), phase, ..WriterStatus::default() },
         marker,
+        peer_histories: None,
         grace: None,
         vacant_since: None,
         unhealthy_since: None,
@@ -103,6 +106,8 @@ struct WriterElection {
     publish: watch::Sender<Option<WriterStatus>>,
     status: WriterStatus,
     marker: ServerMarker,
+    /// The epoch histories that the peers reported when this member entered the primary component.
+    peer_histories: Option<Vec<EpochHistory>>,
     /// The grace period of the handover in progress.
     grace: Option<SessionGrace>,
     vacant_since: Option<Instant>,
@@ -142,7 +147,7 @@ impl WriterElection {
         let result = self.connect(kept_gate).and_then(|gate| gate.map_or(Ok(()), |gate| self.poll_server(gate)));
         // A server that has exited is closed, and its next start is too.
         if kept_gate.take_if(|gate| gate.is_broken()).is_some() || kept_gate.is_none() {
-            self.status.candidacy = None;
+            (self.status.candidacy, self.peer_histories) = (None, None);
             if !self.marker.is_set() {
                 (self.status.term, self.status.holder) = (None, None);
                 self.on_closed("mariadbd has exited");
@@ -174,6 +179,7 @@ impl WriterElection {
         let (agent, has_marker) = (Arc::clone(&self.agent), self.marker.is_set());
         let (health, request) = (agent.health(), agent.writer.requests.drain_request());
         self.set_view(view.as_ref());
+        self.update_peer_histories(view.is_some(), has_marker);
         self.status.candidacy = self.candidacy(&health, request.is_some()).filter(|_| view.is_some());
         let handover_reason = self.handover_reason(&health, request.is_some());
         let peers = view.as_ref().map(|view| self.poll_peers_if_needed(view, handover_reason)).unwrap_or_default();
@@ -341,8 +347,30 @@ impl WriterElection {
         }
     }
 
+    /// Polls all peers once per stay in the primary component. Galera can roll back only while it forms a component, and
+    /// a poll before each claim would delay a failover by the timeout for the lost writer.
+    fn update_peer_histories(&mut self, is_primary: bool, has_marker: bool) {
+        if !is_primary {
+            self.peer_histories = None;
+        } else if self.peer_histories.is_none() && !has_marker {
+            let peers = self.client.poll_members(&self.peers().collect::<Vec<_>>());
+            let histories =
+                peers.iter().filter_map(|peer| Some(peer.observation()?.member_state.epoch_history.clone()));
+            self.peer_histories = Some(histories.collect());
+        }
+    }
+
     fn candidacy(&self, health: &MemberHealth, is_draining: bool) -> Option<Candidacy> {
         let snapshot = self.agent.latest_snapshot().filter(|_| health.healthy)?;
+        let own = &snapshot.observation;
+        // The periodic poll covers a peer that did not answer when this member became primary.
+        let poll = self.agent.latest_cluster_poll();
+        let polled = poll.iter().flat_map(|poll| &poll.peers).filter_map(|peer| peer.observation());
+        let reported = polled.chain([own]).map(|observation| &observation.member_state.epoch_history);
+        let mut histories = self.peer_histories.iter().flatten().chain(reported);
+        if histories.any(|known| lacks_commits_of(own, known)) {
+            return None;
+        }
         let is_reached = matches!(self.status.proxy_contact, ProxyContact::Lasting | ProxyContact::New);
         Some(Candidacy {
             is_draining,

@@ -322,6 +322,10 @@ pub enum OperatorStep {
     StartAllJobs,
     /// Stop this member's server, without which the others can write. Its agent goes on reporting the fault.
     StopMember(String),
+    /// Stop these primary members, which lack commits.
+    StopRolledBackMembers(Vec<String>),
+    /// Bootstrap this member, which no proof names.
+    ForceBootstrap(String),
     /// Run the bootstrap errand. Holds the member that it would bootstrap, which is reachable and so can run it.
     RunBootstrapErrand(String),
     FreeDiskSpace(DiskSpaceRemedy),
@@ -386,6 +390,8 @@ impl OperatorStep {
             OperatorStep::StopMember(member) => {
                 chain_on_each(std::slice::from_ref(member), &["monit stop mariadb", "pkill -KILL -x mariadbd"])
             }
+            OperatorStep::StopRolledBackMembers(names) => on_each(names, "monit stop mariadb"),
+            OperatorStep::ForceBootstrap(member) => anywhere(&format!("{BOOTSTRAP_COMMAND} {member}")),
             OperatorStep::EndDeadlock(step) => vec![step.shell_command()],
             OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
             OperatorStep::RecreateObjects => anywhere(SQL_CLIENT_COMMAND),
@@ -453,6 +459,15 @@ impl fmt::Display for OperatorStep {
             ),
             OperatorStep::StartInstances(members) => write!(f, "start the stopped jobs of {}", format_names(members)),
             OperatorStep::StopMember(member) => write!(f, "to resume writes, stop {member} until its fault is fixed"),
+            OperatorStep::StopRolledBackMembers(members) => {
+                write!(f, "stop {}, so that nothing is written without those commits", format_names(members))
+            }
+            OperatorStep::ForceBootstrap(member) => {
+                write!(
+                    f,
+                    "bootstrap {member}. The command names each member that it would leave out, and how to confirm that"
+                )
+            }
             OperatorStep::StartAllJobs => {
                 f.write_str("start the jobs, either with the BOSH CLI or with `monit start all` as root on each VM")
             }
@@ -692,6 +707,11 @@ pub(super) fn default_advice(finding: &ClusterFinding) -> OperatorAdvice {
             Standard("no member joins either side"),
             run("choose the side to keep. At once, run this on every member of the other side", "monit stop mariadb"),
             never("Do not bootstrap. Do not discard the data of either side before you have a copy of it"),
+        ),
+        F::CommitsMissing { .. } => (
+            Nothing,
+            step("copy /var/vcap/store/mariadb/data of every member to a safe place"),
+            never("Do not rejoin, repair or recreate a member that has the missing commits: that would discard them"),
         ),
         F::NilStateUuid => (
             Standard("no member joins"),

@@ -20,6 +20,10 @@ pub enum ClusterFinding {
     MembershipConfigMismatch,
     /// Several disjoint primary components exist. Holds the member names of each.
     SplitBrain(Vec<Vec<String>>),
+    CommitsMissing {
+        /// The members that still have the commits, the most advanced first.
+        holders: Vec<String>,
+    },
     NilStateUuid,
     ApplierDeadlock {
         members: Vec<String>,
@@ -194,6 +198,7 @@ impl ClusterFinding {
             Self::NoAgentReachable { .. } => ClusterCode::NoAgentReachable,
             Self::MembershipConfigMismatch => ClusterCode::DeployIncomplete,
             Self::SplitBrain(_) => ClusterCode::SplitBrain,
+            Self::CommitsMissing { .. } => ClusterCode::CommitsMissing,
             Self::ApplierDeadlock { .. } => ClusterCode::ApplierDeadlock,
             Self::NilStateUuid => ClusterCode::NilStateUuid,
             Self::MembersDiffer(_) => ClusterCode::MembersDiffer,
@@ -239,6 +244,11 @@ impl fmt::Display for ClusterFinding {
                 let sides: Vec<String> = sides.iter().map(|component| format_names(component)).collect();
                 write!(f, "{} separate primary components are accepting writes: {}", sides.len(), sides.join(" | "))
             }
+            ClusterFinding::CommitsMissing { holders } => write!(
+                f,
+                "acknowledged commits are missing: Galera continued from a node that was behind. They exist only on {}",
+                format_names(holders)
+            ),
             ClusterFinding::ApplierDeadlock { members, statement } => write!(
                 f,
                 "the appliers of {} are deadlocked (MDL BF-BF conflict), which blocks writes and does not end on its \

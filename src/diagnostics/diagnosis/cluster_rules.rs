@@ -1,14 +1,16 @@
 //! Ordered rules that diagnose the cluster as a whole. The first matching rule wins.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use galera::wsrep::WsrepLocalState;
+use protocol::rules::missing_commits::holds_missing_commits;
 use protocol::rules::primary_component::PrimaryComponents;
 use protocol::rules::switchover::current_writer;
 use protocol::types::observation::{Observation, PollResult, PortProbe, StartMode, SupervisorPhase};
 use protocol::types::writer::WriterPhase;
 
-use super::advice::{self, AutomaticAction, OperatorAdvice, ProhibitedAction};
+use super::advice::{self, AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAction};
 use super::cluster_finding::{ClusterFinding, NoAgentReachableCause};
 use super::cluster_snapshot::{ClusterSnapshot, ServerState, server_state, server_uptime_secs};
 use super::codes::{DiagnosisConfidence, MemberCode};
@@ -23,10 +25,11 @@ type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
-const RULES: [ClusterRule; 26] = [
+const RULES: [ClusterRule; 27] = [
     check_no_agent_reachable,
     check_config_mismatch,
     check_split_brain,
+    check_commits_missing,
     check_nil_state_uuid,
     super::applier_deadlock::check_applier_deadlock,
     check_no_writer,
@@ -133,6 +136,20 @@ fn check_split_brain(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let names = sides.iter().map(|side| side.members.clone()).collect();
     let evidence = sides.iter().map(|side| ClusterEvidence::PrimaryComponent(Box::new(side.clone()))).collect();
     Some(ClusterRuleMatch::new(ClusterFinding::SplitBrain(names), evidence))
+}
+
+/// Matches if Galera has removed members for being ahead, or a primary member is behind an epoch that a peer is in.
+fn check_commits_missing(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
+    let is_holder = |o: &&Observation| holds_missing_commits(o, &snapshot.observations);
+    let mut holders: Vec<&Observation> = snapshot.observations.iter().copied().filter(is_holder).collect();
+    holders.sort_by_key(|o| Reverse(o.position_status.upper_bound().map(|position| position.seqno())));
+    let source = holders.first()?.member.name.clone();
+    let lacking: Vec<String> = snapshot.primary_members().map(|(o, _)| o.member.name.clone()).collect();
+    let stop = (!lacking.is_empty()).then_some(OperatorStep::StopRolledBackMembers(lacking));
+    let finding = ClusterFinding::CommitsMissing { holders: holders.iter().map(|o| o.member.name.clone()).collect() };
+    let defaults = advice::default_advice(&finding);
+    let steps = stop.into_iter().chain(defaults.steps).chain([OperatorStep::ForceBootstrap(source)]).collect();
+    Some(ClusterRuleMatch::new(finding, snapshot.position_evidence()).with_advice(OperatorAdvice { steps, ..defaults }))
 }
 
 fn check_nil_state_uuid(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {

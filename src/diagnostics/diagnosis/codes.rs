@@ -16,6 +16,8 @@ pub enum ClusterCode {
     MembersDiffer,
     /// Two or more primary components with no member in common are accepting writes.
     SplitBrain,
+    /// Galera continued from a member that lacks acknowledged commits.
+    CommitsMissing,
     /// The primary component has the all-zero state UUID, so positions cannot be compared.
     NilStateUuid,
     /// The cluster has quorum, but flow control, a lock or a disk slows or blocks writes.

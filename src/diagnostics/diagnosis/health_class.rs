@@ -84,19 +84,16 @@ pub(super) fn classify_health(
         ClusterCode::Healthy => HealthClass::Healthy,
         ClusterCode::NoAgentReachable => HealthClass::Unreachable,
         // Two writers or incomparable positions are worse than an outage, and never resolve automatically.
-        ClusterCode::SplitBrain | ClusterCode::NilStateUuid | ClusterCode::ApplierDeadlock => {
-            HealthClass::DownNeedsOperator
-        }
+        ClusterCode::SplitBrain
+        | ClusterCode::CommitsMissing
+        | ClusterCode::NilStateUuid
+        | ClusterCode::ApplierDeadlock => HealthClass::DownNeedsOperator,
         ClusterCode::WritesStalled if confidence != DiagnosisConfidence::Certain => HealthClass::Degraded,
         ClusterCode::WritesStalled | ClusterCode::NoWriter => HealthClass::of_blocked_writes(advice),
         _ if snapshot.primary_component().is_some() => HealthClass::Degraded,
         ClusterCode::ClusterStarting => HealthClass::DownRecoverable,
         _ if matches!(finding, ClusterFinding::MinorityOnly { .. }) => HealthClass::DownNeedsOperator,
         _ => match plan_bootstrap(snapshot.cluster, snapshot.peers) {
-            // The network must be repaired, unless the wait ends with a proof for a majority.
-            BootstrapPlan::Wait(_) if matches!(finding, ClusterFinding::AllNonPrimaryPartitioned { .. }) => {
-                HealthClass::DownNeedsOperator
-            }
             BootstrapPlan::Wait(_) | BootstrapPlan::Bootstrap(_) => HealthClass::DownRecoverable,
             BootstrapPlan::Refuse(_) | BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => {
                 HealthClass::DownNeedsOperator

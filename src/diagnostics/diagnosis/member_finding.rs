@@ -465,7 +465,7 @@ impl fmt::Display for MemberFinding {
             MemberFinding::JoinRefused(refusal) => f.write_str(&join_refusal_message(refusal)),
             MemberFinding::AheadOfCluster(line) => write!(
                 f,
-                "ahead of the cluster: Galera aborted the join and zeroed its position; its data is kept ({line})"
+                "Galera removed it for being ahead of the cluster, and zeroed its position; its data is kept ({line})"
             ),
             MemberFinding::MemberCrashLoop { consecutive_crashes, last_exit } => {
                 write!(f, "mariadbd crashed {consecutive_crashes} times in a row before reaching Synced")?;

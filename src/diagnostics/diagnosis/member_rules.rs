@@ -6,6 +6,7 @@ use galera::sst_log::SstRole;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use protocol::rules::join::{JoinRefused, check_join};
+use protocol::rules::missing_commits::was_ahead_of_its_component;
 use protocol::types::datadir::FileState;
 use protocol::types::observation::{
     Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult, TransferStall,
@@ -131,6 +132,12 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
     let stall = observation.write_stall.as_ref().filter(|stall| stall.is_removed() || observation.wsrep.is_some());
     if let Some(stall) = stall.filter(|_| !observation.is_inconsistent()) {
         return MemberFinding::WritesStalled(stall.clone());
+    }
+    if let Some(line) = latest_error_log_line(observation, LogMarkerKind::ReversingHistory)
+        && was_ahead_of_its_component(observation)
+    {
+        let message = line.find("Reversing history").and_then(|start| line.get(start..)?.split(',').next());
+        return MemberFinding::AheadOfCluster(message.unwrap_or(line).to_owned());
     }
     match server_state(observation) {
         ServerState::Inconsistent => MemberFinding::Inconsistent {

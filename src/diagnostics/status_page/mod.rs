@@ -31,7 +31,8 @@ use self::overview::ClusterOverview;
 use crate::backup_summary;
 use crate::consistency_summary::{ReportedDifferences, describe_difference, last_data_check, render_data_check_line};
 use crate::diagnosis::{
-    ClusterCode, ClusterEvidence, Diagnosis, DiagnosisConfidence, MemberCode, MemberDiagnosis, MemberEvidence,
+    ClusterCode, ClusterEvidence, ClusterFinding, Diagnosis, DiagnosisConfidence, MemberCode, MemberDiagnosis,
+    MemberEvidence,
 };
 
 /// Input of the full status page: a diagnosis and the poll results from which it was made.
@@ -59,10 +60,13 @@ impl StatusPage<'_> {
             }
         };
         section(if diagnosis.code == ClusterCode::Healthy { "State" } else { "What is wrong" }, &self.problem_lines());
-        section(
-            "Who has the newest data",
-            &wrap_sentences(most_advanced::render_most_advanced(self.peers, &self.diverged_members())),
-        );
+        let most_advanced = match &diagnosis.finding {
+            ClusterFinding::CommitsMissing { holders } => {
+                vec![format!("{}, which the cluster has continued without", holders.join(", "))]
+            }
+            _ => most_advanced::render_most_advanced(self.peers, &self.diverged_members()),
+        };
+        section("Who has the newest data", &wrap_sentences(most_advanced));
         section("Backups", &wrap_sentences(backup_summary::render_backup_section(self.peers, diagnosis.code)));
         section("Data check", &self.consistency_lines());
         section("Members", &indent_lines(member_tables::render_process_and_galera_table(self.peers)));

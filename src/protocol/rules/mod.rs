@@ -13,6 +13,7 @@
 //! - [`stall`]: whether a member that blocks the others leaves without stopping.
 //! - [`writer`]: whether a member can accept application writes.
 //! - [`leave_with_unreadable_config`]: the same question for a member whose configuration cannot be loaded.
+//! - [`missing_commits`]: whether a primary component lacks acknowledged commits.
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`start_decision`]: the start decision, which combines the join, PC recovery and bootstrap rules.
@@ -43,6 +44,7 @@ pub mod health;
 pub mod join;
 pub mod leave;
 pub mod leave_with_unreadable_config;
+pub mod missing_commits;
 pub mod pc_recovery;
 pub mod position;
 pub mod primary_component;

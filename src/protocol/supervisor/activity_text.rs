@@ -83,7 +83,7 @@ impl fmt::Display for ServerActivity {
             ServerActivity::Synced(size) => write!(f, "Synced, in a primary component of {size}"),
             ServerActivity::PrimaryNotSynced(state) => write!(f, "{state}: in a primary component"),
             ServerActivity::Inconsistent => f.write_str(
-                "the cluster voted this member out as inconsistent; its data is kept until an operator \
+                "Galera removed this member as inconsistent; its data is kept until an operator \
                  decides",
             ),
             ServerActivity::Disconnected(seconds) => {

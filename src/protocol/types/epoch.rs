@@ -99,6 +99,11 @@ pub fn format_excluded(excluded: &[ExcludedMember]) -> String {
 pub struct EpochHistory(Vec<Epoch>);
 
 impl Epoch {
+    /// Returns whether this epoch records a bootstrap that bypassed the release.
+    pub fn is_manual(&self) -> bool {
+        self.proof.starts_with("manual bootstrap")
+    }
+
     /// Returns whether an operator excluded `member` when forcing this epoch's bootstrap.
     pub fn excludes(&self, member: &str) -> bool {
         self.excluded.iter().any(|excluded| excluded.member == member)

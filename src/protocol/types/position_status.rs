@@ -125,7 +125,7 @@ impl fmt::Display for UnknownPositionDetail<'_> {
                 f.write_str("the member has data, but the storage engine has no position for it")
             }
             UnknownPositionDetail::Inconsistent(kept) => {
-                f.write_str("the cluster voted this member out as inconsistent")?;
+                f.write_str("Galera removed this member as inconsistent")?;
                 kept.map_or(Ok(()), |position| write!(f, "; its data is kept and is at {position}"))
             }
             UnknownPositionDetail::JoinInterrupted(position) => write!(

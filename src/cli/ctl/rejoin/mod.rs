@@ -19,6 +19,7 @@ use host::print_line;
 use host::state::backup_status_file;
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join, explain_full_disk};
+use protocol::rules::missing_commits::holds_missing_commits;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::types::control::{ControlReply, ControlRequest};
@@ -74,6 +75,17 @@ impl RejoinArgs {
         }
         let others = AgentClient::poll_peers(config, false);
         let primaries = find_primary_components(others.iter().filter_map(|v| v.observation()));
+        let all: Vec<&Observation> = others.iter().filter_map(PeerStatus::observation).chain([&observation]).collect();
+        if holds_missing_commits(&observation, &all) {
+            print_wrapped(&format!(
+                "{} has acknowledged commits that the cluster is missing, and a rejoin would discard them. Follow the \
+                 steps that `galera-ctl status` prints instead.",
+                config.instance
+            ));
+            if self.abandon_data.is_none() {
+                return Ok(ProgramExit::Done);
+            }
+        }
         let loss = match check_abandon_data(&observation, &primaries) {
             Ok(loss) => loss,
             Err(reason) => return Ok(print_refusal(&reason)),

@@ -205,6 +205,11 @@ fn member_codes_when_running() {
             "the error log reports an eviction",
         ),
         (
+            with_log_line("[Note] WSREP: handshake failed, my group: 'a~1', peer group: 'a'")(alone()),
+            "Disconnected",
+            "a node has missed a bootstrap",
+        ),
+        (
             with_log_line("[ERROR] WSREP: handshake failed, my group: 'a', peer group: 'b'")(alone()),
             "ClusterNameMismatch",
             "different cluster name",

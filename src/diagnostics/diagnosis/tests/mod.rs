@@ -23,7 +23,7 @@ use protocol::fixtures::*;
 use protocol::state::MemberState;
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SqlProbe, SstProgress, SupervisorPhase};
-use protocol::types::position_status::UnknownPositionReason;
+use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
 use super::advice::OperatorStep;
 use super::codes::ClusterCode::*;
@@ -53,6 +53,22 @@ fn two_primaries_and(third: PeerStatus) -> Vec<PeerStatus> {
 
 fn cut_off_from(o: Observation, unreachable_peers: &[u32]) -> Observation {
     o.with_peer_probes(unreachable_peers, PortProbe::NoResponse)
+}
+
+fn in_second_epoch(n: u32) -> Observation {
+    down_member(n, 9).with_member_state(state_with_epochs(&[(1, 0), (2, 5)]))
+}
+
+/// Returns a member that Galera has removed for being ahead of the primary component.
+fn rolled_back(n: u32) -> Observation {
+    let log =
+        "[ERROR] WSREP: Reversing history: 9 -> 4, this member has applied 5 more events than the primary component.";
+    down_member(n, 9).with(|o| {
+        let detail = UnknownPositionDetail::Inconsistent(None).to_string();
+        let (reason, upper_bound) = (UnknownPositionReason::Inconsistent, Some(position_at(9)));
+        o.position_status = PositionStatus::Unknown { reason, detail, upper_bound };
+        o.monitoring.log_findings = galera::log_markers::log_markers_of_last_run(log);
+    })
 }
 
 fn wrong_instance(n: u32) -> PeerStatus {
@@ -269,6 +285,16 @@ fn cluster_codes_with_a_primary_component() {
             vec![reachable(primary_member(0, 9, &[0])), reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "SplitBrain",
             "two primary components, and one member is unreachable",
+        ),
+        (
+            all_reachable([rolled_back(0), rolled_back(1), primary_member(2, 4, &[2])]),
+            "CommitsMissing",
+            "Galera continued from a stale member",
+        ),
+        (
+            all_reachable([in_second_epoch(0), in_second_epoch(1), primary_member(2, 4, &[2])]),
+            "CommitsMissing",
+            "the primary member is behind the newest epoch",
         ),
         (with_conflict(true), "ApplierDeadlock", "an applier waits for a lock after a logged conflict"),
         (with_conflict(false), "Healthy", "a logged conflict alone proves nothing"),

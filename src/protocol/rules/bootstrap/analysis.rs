@@ -10,6 +10,7 @@ use super::evidence::{
     BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, is_left_behind, merge_epoch_histories,
 };
 use super::refusal::BootstrapRefused;
+use crate::rules::missing_commits::is_before_newest_epoch;
 use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
@@ -160,7 +161,16 @@ impl<'a> BootstrapAnalysis<'a> {
             (commits_outside_epoch_history(o, recorded, &self.epoch_history) == ExtraCommits::None)
                 .then(|| (o.member.name.clone(), recorded))
         };
-        let regressed: Vec<(String, Position)> = self.evidence.reachable.iter().filter_map(recorded).collect();
+        let mut regressed: Vec<(String, Position)> = self.evidence.reachable.iter().filter_map(recorded).collect();
+        // The members may have been rolled back since the latest bootstrap, which clears their own records.
+        let latest = self.epoch_history.latest().filter(|_| regressed.is_empty());
+        if let Some(epoch) =
+            latest.filter(|_| is_before_newest_epoch(highest, &self.epoch_history, &self.epoch_history))
+        {
+            regressed.extend(
+                Position::new(epoch.state_uuid, epoch.start_seqno).map(|at| (epoch.bootstrapped_member.clone(), at)),
+            );
+        }
         if regressed.is_empty() {
             Ok(())
         } else {

@@ -49,6 +49,7 @@ pub struct WriterFacts<'a> {
     pub view: Option<&'a WriterView>,
     /// The statuses of the peers that answered. They must have been requested after `view` was read.
     pub peers: &'a [WriterStatus],
+    /// `None` if the member fails its health check, or [lacks commits](super::missing_commits).
     pub candidacy: Option<Candidacy>,
     pub handover_reason: Option<HandoverReason>,
     /// The successor that a switchover has named.

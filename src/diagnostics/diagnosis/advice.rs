@@ -333,8 +333,8 @@ pub enum OperatorStep {
     /// Only objects without rows differ.
     RecreateObjects,
     Repair(RepairDirection),
-    /// Resolve the cause given in [`OperatorAdvice::blocked_by`].
-    RemoveBlocker,
+    /// Attach the previous persistent disks of these members, which are empty now.
+    AttachOldDisks(Vec<String>),
     FinishRestore(InterruptedRestore),
     UndoRestore(InterruptedRestore),
     /// Mark one member as the bootstrap instance of the first deploy.
@@ -382,6 +382,12 @@ impl OperatorStep {
         let chain_on_each = |names: &[String], commands: &[&str]| on_each(names, &commands.join(" && "));
         match self {
             OperatorStep::RunBootstrapErrand(member) => anywhere(&errand_command("bootstrap", member)),
+            OperatorStep::AttachOldDisks(names) => {
+                let attach = |name: &String| {
+                    anywhere(&format!("bosh stop {name} && bosh attach-disk {name} DISK_CID && bosh start {name}"))
+                };
+                anywhere("bosh disks --orphaned").into_iter().chain(names.iter().flat_map(attach)).collect()
+            }
             OperatorStep::StartAllJobs => anywhere("bosh start"),
             OperatorStep::StartInstances(names) => {
                 names.iter().flat_map(|name| anywhere(&format!("bosh start {name}"))).collect()
@@ -420,7 +426,6 @@ impl OperatorStep {
             | OperatorStep::FixAgentSettings(_)
             | OperatorStep::DiagnoseAgain
             | OperatorStep::WaitFor(_)
-            | OperatorStep::RemoveBlocker
             | OperatorStep::DesignateBootstrapInstance => Vec::new(),
         }
     }
@@ -480,7 +485,11 @@ impl fmt::Display for OperatorStep {
             OperatorStep::RunBootstrapErrand(member) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
-            OperatorStep::RemoveBlocker => f.write_str("fix what blocks automatic recovery (see above)"),
+            OperatorStep::AttachOldDisks(members) => write!(
+                f,
+                "look for the old persistent disk of {}, also in your IaaS, and attach it if it still exists",
+                format_names(members)
+            ),
             OperatorStep::FinishRestore(InterruptedRestore { member, backup, .. }) => write!(
                 f,
                 "the restore of backup {backup} on {member} did not finish. If it is no longer running, run the same \

@@ -19,6 +19,8 @@ pub struct MemberRemedy {
 
 impl MemberRemedy {
     pub(super) const WAIT: MemberRemedy = MemberRemedy { text: "wait, then check again", command: None };
+    pub(super) const READ_SUPERVISOR_LOG: MemberRemedy =
+        MemberRemedy { text: "see on its VM why its position is not known", command: Some(SUPERVISOR_LOG_COMMAND) };
 
     pub(super) fn for_finding(finding: &MemberFinding) -> MemberRemedy {
         use MemberFinding as F;

@@ -23,6 +23,7 @@ use super::cluster_snapshot::{
 };
 use super::evidence::ClusterEvidence;
 use super::member_finding::MemberFinding;
+use super::member_remedy::MemberRemedy;
 use super::member_rules::{has_stale_saved_view, is_position_recovery_pending};
 use super::rule_match::ClusterRuleMatch;
 
@@ -59,16 +60,32 @@ pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> Operator
                 },
             }
         }
-        BootstrapPlan::Refuse(refusal) => {
-            let first = match &refusal {
-                BootstrapRefused::NoSupervisor(names) => OperatorStep::StartJobs(names.clone()),
-                _ => OperatorStep::RemoveBlocker,
-            };
-            refusal_advice(snapshot, OperatorAdvice { steps: vec![first], ..defaults }, refusal)
-        }
+        BootstrapPlan::Refuse(refusal) => refusal_advice(
+            snapshot,
+            OperatorAdvice { steps: steps_for_refusal(snapshot, &refusal), ..defaults },
+            refusal,
+        ),
         BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => {
             OperatorAdvice { steps: vec![OperatorStep::DiagnoseAgain], ..defaults }
         }
+    }
+}
+
+/// Returns what the operator can do to obtain a proof, or before forcing a bootstrap without one.
+fn steps_for_refusal(snapshot: &ClusterSnapshot, refusal: &BootstrapRefused) -> Vec<OperatorStep> {
+    match refusal {
+        BootstrapRefused::NoSupervisor(names) => vec![OperatorStep::StartJobs(names.clone())],
+        BootstrapRefused::MayHaveLostData(names) => vec![OperatorStep::AttachOldDisks(names.clone())],
+        BootstrapRefused::NoData => vec![OperatorStep::Standard(
+            "attach the old disks if they still exist. Otherwise restore a backup",
+            Some("galera-ctl runbook disaster-recovery"),
+        )],
+        BootstrapRefused::PositionUnknown(members) | BootstrapRefused::IneligibleMemberAhead(members) => {
+            let names = members.iter().map(|(name, _)| name.clone()).collect();
+            vec![OperatorStep::FixMembers { names, remedy: MemberRemedy::READ_SUPERVISOR_LOG }]
+        }
+        _ if !snapshot.unreachable.is_empty() => steps_to_bring_members_back(snapshot),
+        _ => advice::default_advice(&ClusterFinding::Unknown).steps,
     }
 }
 
@@ -101,16 +118,23 @@ fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: ClusterRuleMatch) -
         defaults.steps.clear();
     }
     defaults.steps.splice(..0, disk_steps);
-    matched.with_advice(match plan_bootstrap(snapshot.cluster, snapshot.peers) {
+    let advice = match plan_bootstrap(snapshot.cluster, snapshot.peers) {
         BootstrapPlan::Wait(progress) => {
             OperatorAdvice { automatic_action: AutomaticAction::RecoveryInProgress(progress), ..defaults }
         }
         BootstrapPlan::Bootstrap(_) => {
-            OperatorAdvice { prohibition: defaults.prohibition, ..advice_from_bootstrap_plan(snapshot) }
+            let mut advice =
+                OperatorAdvice { prohibition: defaults.prohibition, ..advice_from_bootstrap_plan(snapshot) };
+            // The others cannot join the bootstrapped member until the network works.
+            if matches!(matched.finding, ClusterFinding::AllNonPrimaryPartitioned { .. }) {
+                advice.steps.splice(..0, defaults.steps);
+            }
+            advice
         }
         BootstrapPlan::Refuse(refusal) => refusal_advice(snapshot, defaults, refusal),
         BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => defaults,
-    })
+    };
+    matched.with_advice(advice)
 }
 
 /// Matches if the designated member has a first-deploy proof, or if all members are empty and none is designated.

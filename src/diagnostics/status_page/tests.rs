@@ -311,7 +311,7 @@ fn exit_code_follows_health_class() {
             12,
             "different state UUIDs",
         ),
-        (peers([lone(0), lone(1), lone(2)]), 12, "the network must be repaired"),
+        (peers([lone(0), lone(1), lone(2)]), 11, "only Galera is partitioned, so a proof holds"),
         (peers([primary_member(0, 9, &[0]), primary_member(1, 9, &[1]), down_member(2, 9)]), 12, "two writers"),
         (vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)], 13, "no member is reachable (S1)"),
     ];

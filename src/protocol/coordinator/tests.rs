@@ -161,6 +161,13 @@ fn last_failed_attempt_is_followed_by_one_poll_and_no_further_attempt() {
 }
 
 #[test]
+fn errand_waits_briefly_for_an_agent_that_may_be_starting() {
+    let peers = [reachable(down_member(0, 9)), refusing_peer(1), reachable(down_member(2, 9))];
+    let mut run = Run::new(ERRAND, None);
+    assert_eq!([run.poll_at(9, &peers), run.poll_at(10, &peers)], ["Poll", "NoProof"]);
+}
+
+#[test]
 fn automatic_recovery_neither_retries_nor_follows() {
     let other = CoordinatorIdentity { operation_id: OPERATION_ID, owner: "errand".into() };
     let refused = vec![CommandResult::Refused("down".into()), CommandResult::Polled(all_down())];

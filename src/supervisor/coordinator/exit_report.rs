@@ -114,7 +114,9 @@ impl CoordinatorRuntime {
                         .is_some_and(|force| force.accepts_loss_of(formatter.member_name(member)))
                 };
                 let mut failures = new_cluster.join_failures.iter();
-                let is_done = failures.all(|(member, failure)| is_expected_absence(failure, is_excluded(*member)));
+                // An automatic recovery has succeeded once there is a primary component. The others join it on their own.
+                let is_done = *coordinator.mode() == CoordinatorMode::Automatic
+                    || failures.all(|(member, failure)| is_expected_absence(failure, is_excluded(*member)));
                 let text = formatter.success_message(new_cluster, is_done);
                 if is_done { BootstrapExitReport::done(text) } else { BootstrapExitReport::failed(text) }
             }

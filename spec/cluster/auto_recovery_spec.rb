@@ -328,14 +328,16 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.monit(2, 'stop', 'mariadb')
       wait('mysql/2 to stop') { lab.mariadbd(2).nil? }
       source = status.text[%r{galera-ctl bootstrap (mysql/\d)}, 1]
-      forced = ctl(source, 'bootstrap', source, '--accept-missing', 'mysql/2')
+      others = lab.members - [source]
+      options = ctl(source, 'bootstrap', source).text.scan(%r{--accept-missing mysql/\d}).uniq.flat_map(&:split)
+      forced = ctl(source, 'bootstrap', source, *options)
       expect(forced.text).to include("#{source} was bootstrapped"), forced.to_s
       start_all
-      other = (%w[mysql/0 mysql/1] - [source]).first
-      wait_healthy_among([source, 2])
-      expect_nothing_lost([source, 2])
+      # mysql/2 has counted views under the seqnos of the missing commits, so an IST would leave those out.
+      others.each { |member| wait_detail(member, /refuse|AheadOfCluster|JoinRefused/) }
+      expect_nothing_lost([source])
       expect(ctl(source, 'status').text).not_to include('CommitsMissing')
-      expect(ctl(other, 'rejoin', '--abandon-data')).to be_ok
+      others.each { |member| expect(ctl(member, 'rejoin', '--abandon-data')).to be_ok }
       wait_healthy
       expect_nothing_lost
     end

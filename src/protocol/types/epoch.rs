@@ -32,7 +32,7 @@ pub struct Epoch {
     /// Galera's cluster state UUID during this epoch.
     pub state_uuid: Uuid,
     /// Seqno of the last transaction that the bootstrapped member had. Higher seqnos from earlier epochs are not part
-    /// of the cluster's data.
+    /// of the cluster's data. 0 if it is unknown which earlier transactions that member had.
     pub start_seqno: u64,
     pub bootstrapped_member: String,
     /// Time of the bootstrap, in UTC.

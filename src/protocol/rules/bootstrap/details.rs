@@ -50,6 +50,8 @@ pub enum MemberBlockerOrLoss {
     /// The chosen member (first field) was bootstrapped manually, so it is unknown where it diverged from this member,
     /// whose position is the second field.
     DivergedAtManualBootstrap(String, PositionStatus),
+    /// Galera removed the chosen member, which is named, so equal seqnos do not mean equal data.
+    DiffersFromInconsistentMember(String),
 }
 
 impl fmt::Display for MemberBlockerOrLoss {
@@ -105,6 +107,9 @@ impl fmt::Display for MemberBlockerOrLoss {
             }
             MemberBlockerOrLoss::PositionInconclusive(position_status) => {
                 write!(f, "it may have unreplicated commits (its position is {position_status})")
+            }
+            MemberBlockerOrLoss::DiffersFromInconsistentMember(node) => {
+                write!(f, "its data may differ from that of {node}, which Galera removed from the cluster")
             }
             MemberBlockerOrLoss::DivergedAtManualBootstrap(node, position_status) => write!(
                 f,

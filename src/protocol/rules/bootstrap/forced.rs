@@ -298,13 +298,15 @@ fn potential_losses(
 ) -> Vec<(String, MemberBlockerOrLoss)> {
     let node = evidence.reachable.iter().find(|o| o.member.name == force.node);
     let history = node.map(|o| &o.member_state.epoch_history);
-    // After an unrecorded manual bootstrap of the chosen member the point of divergence is unknown, so any other member
-    // with data may have extra commits.
-    let unrecorded = |other: &Observation| {
-        let has_unrecorded_view = node.is_some_and(|o| o.member_state.origin.unrecorded_bootstrap_view.is_some())
-            && other.position_status.upper_bound().is_some();
-        has_unrecorded_view
-            .then(|| MemberBlockerOrLoss::DivergedAtManualBootstrap(force.node.clone(), other.position_status.clone()))
+    // In these two cases the point of divergence is unknown, so any other member with data may have extra commits.
+    let unknown_divergence = |other: &Observation| {
+        let state = &node.filter(|_| other.position_status.upper_bound().is_some())?.member_state;
+        let (name, position) = (force.node.clone(), other.position_status.clone());
+        if state.origin.unrecorded_bootstrap_view.is_some() {
+            Some(MemberBlockerOrLoss::DivergedAtManualBootstrap(name, position))
+        } else {
+            state.data.inconsistent.then_some(MemberBlockerOrLoss::DiffersFromInconsistentMember(name))
+        }
     };
     let others = evidence.cluster.members.iter().filter(|m| m.name != force.node);
     let losses = others.filter_map(|m| {
@@ -314,7 +316,7 @@ fn potential_losses(
                     history
                         .map_or(ExtraCommits::None, |history| commits_outside_epoch_history(other, position, history))
                 };
-                potential_loss_on(evidence, chosen, other, extra_commits).or_else(|| unrecorded(other))
+                potential_loss_on(evidence, chosen, other, extra_commits).or_else(|| unknown_divergence(other))
             })?,
             None => MemberBlockerOrLoss::CommitsUnknownUnreachable,
         };

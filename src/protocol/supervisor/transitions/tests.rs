@@ -423,6 +423,20 @@ fn start_request_is_consumed_before_any_other_effect() {
     });
 }
 
+// Covers: Q10
+#[test]
+fn epoch_of_an_inconsistent_member_continues_no_other_members_data() {
+    let bound = down_member(0, 9).with_upper_bound_only().position_status;
+    for (member_state, start_seqno) in [(base_state(), 9), (modified(base_state(), MemberState::mark_inconsistent), 0)]
+    {
+        let (context, request) = (request_context(SupervisorPhase::Fenced, &bound), bootstrap_request(Some(9), true));
+        let (mode, inputs) = (RequestedStartMode::Bootstrap, ServerStartInputs::default());
+        let effects =
+            fenced(&member_state, false).on_start_request(&context, mode, Some(&request), &inputs, String::new());
+        assert_eq!(final_state(&effects.unwrap()).pending_epoch().unwrap().start_seqno, start_seqno);
+    }
+}
+
 #[test]
 fn stop_request_first_revokes_permission_to_start() {
     let nine = down_member(0, 9).position_status;

@@ -32,6 +32,14 @@ fn blockers_of_third(reason: Option<MemberBlockerOrLoss>) -> Vec<(String, Member
 }
 
 #[test]
+fn bootstrap_of_an_inconsistent_member_must_name_every_member_with_data() {
+    let chosen = down_with_upper_bound(0, 12).with(|o| o.member_state.mark_inconsistent());
+    let losses = losses_to_accept(&[chosen, down_member(1, 12), down_member(2, 9)].map(reachable));
+    let loss = || MemberBlockerOrLoss::DiffersFromInconsistentMember("mysql/0".into());
+    assert_eq!(losses, [("mysql/1".into(), loss()), ("mysql/2".into(), loss())]);
+}
+
+#[test]
 fn refusal_names_the_blocking_members() {
     let ahead = BootstrapRefused::IneligibleMemberAhead(blockers_of_third(Some(MemberBlockerOrLoss::AtPosition(
         down_with_upper_bound(2, 10).position_status,

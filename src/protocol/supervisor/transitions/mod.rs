@@ -367,6 +367,10 @@ impl ServerProbeResult<'_> {
         if matches!(state.bootstrap.progress, BootstrapProgress::EpochStarted(_)) {
             state.commit_pending_epoch_in_view(self.saved_view, self.gcomm_uuid);
         }
+        // A short join can fall between two samples of the starting server.
+        if let Some(view) = self.saved_view {
+            state.record_joined_view(view);
+        }
         // The member serves clients from here on. End the pending join, so that after a crash their commits are not
         // mistaken for an interrupted transfer.
         if self.local_state.has_complete_state() {

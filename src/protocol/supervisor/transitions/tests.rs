@@ -537,12 +537,18 @@ fn probe_persists_what_galera_does_not() {
             "[last_view.view]",
             "primary, but the bootstrap was never started",
         ),
-        (joining_state(), WsrepLocalState::Joining, true, "[last_view.view]", "the state transfer is incomplete"),
+        (
+            joining_state(),
+            WsrepLocalState::Joining,
+            true,
+            "[last_view.view origin.recorded_gcomm_uuid]",
+            "the state transfer is incomplete",
+        ),
         (
             joining_state(),
             WsrepLocalState::Joined,
             true,
-            "[join.pending last_view.view]",
+            "[join.pending last_view.view origin.recorded_gcomm_uuid]",
             "later commits must not look like an interrupted transfer",
         ),
     ];

@@ -643,14 +643,16 @@ pub fn is_deadlock_free(rules: &OverridableRules, world: &SimWorld) -> bool {
     let is_empty_member_unbounded = world.members().any(|n| n.commits.is_none())
         && world.newest_view.is_some()
         && !world.members().any(is_checkpointed);
+    let primary = !world.primary_components().is_empty();
     let excused = world.operator_intervened
         || world.failed_agent.is_some()
-        || world.members().any(|n| has_apply_backlog(n) || n.stale_view.is_some())
+        || world.members().any(|n| has_apply_backlog(n) && !n.last_commit_flushed || n.stale_view.is_some())
+        // Checkpoints matter for a bootstrap, but not for a join.
+        || !primary && is_empty_member_unbounded
         // An unreadable state file blocks any bootstrap until the operator decides.
         || world.nodes.iter().any(|n| n.member_state.read_error().is_some())
         || world.maintenance_on
         || world.disk_lost
-        || is_empty_member_unbounded
         || world.is_partitioned()
         || world.arbitrator().is_some_and(|i| is_arbitrator_busy(world, i))
         || !world.coordinators.is_empty()
@@ -662,7 +664,6 @@ pub fn is_deadlock_free(rules: &OverridableRules, world: &SimWorld) -> bool {
     if excused {
         return true;
     }
-    let primary = !world.primary_components().is_empty();
     let mut outside_primary =
         world.member_range().filter(|i| !matches!(world.nodes[*i].server, SimServerState::Live { primary: true, .. }));
     let progresses = |i: usize| match world.nodes[i].server {

@@ -739,7 +739,10 @@ fn removing_any_rule_violates_a_property() {
         (
             "a member without epoch history is not evidence",
             OverridableRules { distort_status: assume_reliable_epoch_history, ..rules.clone() },
-            world_after(forced(), &lose_last_member_to_leave()),
+            world_after(
+                world_after(SimWorld::healthy(3, 0, 0).with_forced_bootstrap(), &lose_last_member_to_leave()),
+                &[ModelAction::Isolate(1), ModelAction::ForceBootstrap(1)],
+            ),
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (

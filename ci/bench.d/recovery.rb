@@ -74,8 +74,7 @@ module Bench
 
     def dirty_every_page(cluster, writer)
       (1..ROWS).step(75_000) do |first|
-        ids = "ledger.seq_#{first}_to_#{first + 74_999}_step_15"
-        cluster.sql("UPDATE #{ids} STRAIGHT_JOIN ledger.sbtest1 ON id = seq SET k = k + 1", on: writer)
+        cluster.sql("UPDATE ledger.sbtest1 SET k = k + 1 WHERE id BETWEEN #{first} AND #{first + 74_999} AND id % 15 = 0", on: writer)
       end
       dirty = cluster.sql("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_bytes_dirty'", on: writer).split.last.to_i
       puts "  #{dirty >> 20} MiB of the writer's buffer pool are dirty"

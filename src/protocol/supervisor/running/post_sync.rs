@@ -250,6 +250,11 @@ impl Supervisor {
         // position is unknown while a DDL statement is running.
         let complete = findings.apply_checkpoint.is_some()
             && usize::try_from(wsrep.data_member_count()).is_ok_and(|size| findings.members.len() >= size);
+        // A peer that has just left still reports the old view for a moment. Recording it would erase its departure.
+        let mut members = findings.members;
+        if usize::try_from(wsrep.data_member_count()).is_ok_and(|size| members.len() > size) {
+            members.retain(|member| !self.member_state.peers.gracefully_departed.contains(&member.name));
+        }
         let snapshot = SyncedMemberSnapshot {
             position,
             sst: self.logged_sst(local),
@@ -257,7 +262,7 @@ impl Supervisor {
             view: local.saved_view().cloned(),
             gcomm_uuid: wsrep.gcomm_uuid,
             pid: Some(server.process.pid),
-            members: findings.members,
+            members,
             configured_members: self.settings.cluster.members.clone(),
             datadir_identity: findings.datadir_identity,
         };

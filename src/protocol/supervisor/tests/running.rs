@@ -203,6 +203,15 @@ fn graceful_departure_is_forgotten_once_a_new_view_has_the_peer() {
 }
 
 #[test]
+fn graceful_departure_outlasts_a_poll_in_which_the_peer_still_had_the_old_view() {
+    let mut vm = adopted(false, |state| state.record_peer_departure("mysql/1", true));
+    vm.probe(primary_member(0, 9, &[0]).wsrep.map(Box::new));
+    let identity = |n| MemberNameAndInstanceId { name: member(n).name, instance_id: member(n).id };
+    assert_eq!(vm.report(origin_resolved(|f| f.members = vec![identity(0), identity(1)])), "SaveState SeedDatabases");
+    assert_eq!(vm.state.peers.gracefully_departed, ["mysql/1"]);
+}
+
+#[test]
 fn origin_is_recorded_only_for_the_current_view() {
     let (mut in_new_view, mut disk_full) = (TestExecutor::synced(), TestExecutor::synced());
     in_new_view.sample.local.disk.saved_view = saved_view(0, 8, &[0, 1]);

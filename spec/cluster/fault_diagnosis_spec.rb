@@ -138,7 +138,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
-                     screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /stays in the cluster because stalled_member_timeout/,
+                     screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE,\s+table\s+x\.locked,\s+user\s+\w+\)/, /stays in the cluster because stalled_member_timeout/,
                               %r{DEGRADED.*Writes are blocked on mysql/0}, /-e 'SHOW PROCESSLIST'/])
     wait('the health check to fail', 90) { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
@@ -160,7 +160,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   end
 
   # Covers: T13
-  it 'reports a full tmpdir by path, fails the health check, and finds the DDL that failed there' do
+  it 'reports a full tmpdir by path, fails the health check, and replaces the data if DDL fails there', restarts: true do
     tmp = '/var/vcap/data/mariadb/tmp'
     lab.sql(1, 'CREATE TABLE x.big (a INT PRIMARY KEY, b CHAR(32)); INSERT INTO x.big SELECT seq, MD5(seq) FROM x.seq_1_to_30000')
     wait('the table to replicate') { lab.sql(0, 'SELECT COUNT(*) FROM x.big').out.chomp == '30000' }
@@ -170,11 +170,12 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the health check to fail', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
     expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
     lab.exec(0, 'sh', '-c', "umount #{tmp}")
-    wait('the missing index to be reported') { diagnosis['code'] == 'MembersDiffer' }
+    wait_warning('DataQuarantined', %r{mysql/0 .*DDL that took effect on the other members failed on it})
+    wait_healthy
+    expect(rows(0, "SHOW INDEX FROM x.big WHERE Key_name = 'ib'").size).to eq(1)
     rows(1, 'DROP TABLE x.big')
-    wait_no_differences
   ensure
-    lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; true")
+    lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; rm -rf /var/vcap/store/mariadb/data.quarantined-*")
   end
 
   # Covers: T13

@@ -1,7 +1,7 @@
 //! Parsers for the files, status variables and logs of Galera and MariaDB. This crate does no I/O.
 //!
 //! - Basic types: [`uuid`], [`position`], [`timestamp`], [`transaction_id`], [`release_series`], [`node_name`].
-//! - Files: [`grastate`], [`gvwstate`].
+//! - Files: [`grastate`], [`gvwstate`], [`lost_vote`].
 //! - SQL status: [`wsrep`].
 //! - The error log: [`log_markers`], [`server_errors`], [`untrusted_log_text`].
 //! - Output of other programs: [`wsrep_recover`], [`gcache`], [`garbd_log`], [`prepare_log`], [`mbstream_repair`].
@@ -14,6 +14,7 @@ pub mod gcache;
 pub mod grastate;
 pub mod gvwstate;
 pub mod log_markers;
+pub mod lost_vote;
 pub mod mbstream_repair;
 pub mod node_name;
 pub mod position;

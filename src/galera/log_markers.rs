@@ -224,6 +224,8 @@ pub enum LogMarkerKind {
     TablespaceMissing,
     /// A replicated DDL failed on this member and Galera ignored the error, so the schema differs from its peers'.
     DdlErrorIgnored,
+    /// A member started a vote because a DDL statement failed on it.
+    DdlVote,
     /// A replicated row change could not be applied, which starts an inconsistency vote.
     ApplyFailed,
     /// Two replicated operations requested conflicting metadata locks, and neither can be aborted.
@@ -334,6 +336,21 @@ pub fn table_of_failed_apply(markers: &[LogMarker]) -> Option<String> {
     parse_failed_apply(&markers.iter().find(|marker| marker.kind == LogMarkerKind::ApplyFailed)?.last_line)
 }
 
+/// Returns the error number of the DDL statement over which the last server run lost a vote. The statement failed
+/// either here or on the other members.
+pub fn ddl_error_of_lost_vote(markers: &[LogMarker]) -> Option<u16> {
+    let line_of = |kind| markers.iter().find(|marker| marker.kind == kind).map(|marker| marker.last_line.as_str());
+    let (position, error) = parse_ddl_vote(line_of(LogMarkerKind::DdlVote)?)?;
+    line_of(LogMarkerKind::Inconsistent)?.split(' ').any(|word| word == position).then_some(error)
+}
+
+/// Returns the position and error number in the line that starts a vote on DDL. A vote on rows has a message too.
+fn parse_ddl_vote(line: &str) -> Option<(&str, u16)> {
+    let (position, rest) = line.split_once(") initiates vote on ")?.1.split_once(',')?;
+    let error = rest.split_once(':')?.1.trim().strip_prefix("Error_code: ")?.split(';').next()?;
+    Some((position, error.parse().ok()?))
+}
+
 /// Returns the table that an applier's error line names; `None` for any other line.
 fn parse_failed_apply(line: &str) -> Option<String> {
     // Masking has replaced the spaces in this message.
@@ -395,6 +412,7 @@ fn classify_line(line: &str) -> Option<LogMarkerKind> {
         () if any(&MISSING_TABLESPACE_MARKERS) => LogMarkerKind::TablespaceMissing,
         () if has("[ERROR]") && has(" got signal ") => LogMarkerKind::Crashed,
         () if has("Shutdown completed; log sequence number") => LogMarkerKind::InnodbShutdownComplete,
+        () if parse_ddl_vote(line).is_some() => LogMarkerKind::DdlVote,
         () if parse_failed_apply(line).is_some() => LogMarkerKind::ApplyFailed,
         () => return None,
     })
@@ -436,6 +454,21 @@ mod tests {
             assert_eq!(table_of_failed_apply(&markers).as_deref(), table, "{message}");
             assert!(markers.iter().all(|marker| !marker.last_line.contains("secret")), "{markers:?}");
         }
+    }
+
+    #[test]
+    fn ddl_error_belongs_to_the_lost_vote() {
+        let vote =
+            |seqno, error| format!("[Note] WSREP: Member 0(a) initiates vote on 28-9e:{seqno},b05e72fa: {error};\n");
+        let failed = "[ERROR] WSREP: Inconsistency detected: Inconsistent by consensus on 28-9e:45\n";
+        let succeeded = "[ERROR] WSREP: Vote 0 (success) on 28-9e:45 is inconsistent with group. Leaving cluster.\n";
+        let rows = [
+            (vote(45, " Error_code: 1969") + failed, Some(1969)),
+            (vote(45, " Error_code: 1114") + succeeded, Some(1114)),
+            (vote(4, " Error_code: 1050") + &vote(45, " Duplicate entry '1', Error_code: 1062") + failed, None),
+            (vote(45, " Error_code: 1050"), None),
+        ];
+        check_all_rows(rows, |(log, error)| assert_eq!(ddl_error_of_lost_vote(&log_markers_of_last_run(&log)), error));
     }
 
     // Galera also logs an IST after every SST.

@@ -36,7 +36,7 @@ fn effect_kind(effect: &Effect) -> Option<EffectKind> {
         Effect::SetSafeToBootstrap => SetSafeToBootstrap,
         Effect::MoveGvwstate => MoveGvwstate,
         Effect::StartServer(_) => StartServer,
-        Effect::QuarantineDatadir { .. }
+        Effect::QuarantineDatadir(_)
         | Effect::CopyStateIntoDatadir
         | Effect::StopServer(_)
         | Effect::RemoveFence

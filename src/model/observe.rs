@@ -46,6 +46,7 @@ fn disk_snapshot(node: &SimNode) -> DatadirState {
         grastate: grastate_file(node),
         saved_view: gvwstate_file(node),
         gcache_state_uuid: node.commits.is_some().then_some(node.state_uuid()),
+        failed_seqnos: Vec::new(),
     }
 }
 

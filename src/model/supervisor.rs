@@ -139,7 +139,7 @@ impl SimWorld {
                     node.saved_view = None;
                     node.gvwstate_corrupt &= self.mutation == Some(SupervisorMutation::KeepCorruptGvwstate);
                 }
-                Effect::QuarantineDatadir { .. } => {
+                Effect::QuarantineDatadir(_) => {
                     node.replace_datadir(None, SimGrastate::default());
                     if !self.update_state(i, MemberState::reset_local_data_fields) {
                         return false;
@@ -254,6 +254,7 @@ impl SimWorld {
             gcomm_uuid: Some(self.nodes[i].gcomm_uuid),
             saved_view: observe::reported_view(&self.nodes[i]),
             sst: None,
+            failed_ddl: None,
         }
     }
 

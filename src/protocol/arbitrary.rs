@@ -133,7 +133,7 @@ fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observat
         18 => observation.with(|observation| {
             let (diverged, inconsistent) = pick(&[(true, false), (false, true), (true, true)], seed);
             observation.member_state.data.divergence = diverged.then_some(Divergence { at: None });
-            observation.member_state.data.inconsistent = inconsistent;
+            observation.member_state.data.inconsistency = inconsistent.then_some(crate::state::Inconsistency::Other);
         }),
         19 => observation.with(|observation| {
             observation.monitoring.crashes.consecutive = u32::try_from(seed % 6).unwrap_or_default()

@@ -115,6 +115,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             }),
             saved_view: FileState::Absent,
             gcache_state_uuid: Some(STATE_UUID),
+            failed_seqnos: Vec::new(),
         },
         arbitrators: Vec::new(),
         member_state: state_with_epochs(&[(1, 0)]),
@@ -188,6 +189,7 @@ pub fn empty_member(index: u32) -> Observation {
         grastate: FileState::Absent,
         saved_view: FileState::Absent,
         gcache_state_uuid: None,
+        failed_seqnos: Vec::new(),
     };
     o
 }

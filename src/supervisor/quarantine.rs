@@ -12,7 +12,8 @@ use host::observe::{free_disk_bytes, observe_local_member};
 use protocol::rules::repair::may_differ;
 use protocol::rules::restore::disk_bytes_for_restore;
 use protocol::supervisor::event::QuarantineError;
-use protocol::types::datadir::{QUARANTINE_PREFIX, timestamped_dir_suffix};
+use protocol::supervisor::transitions::QuarantineReason;
+use protocol::types::datadir::{DDL_ERROR_INFIX, QUARANTINE_PREFIX, timestamped_dir_suffix};
 
 /// Returns the bytes that an SST needs in addition to the current data, and the free bytes.
 pub fn measure_space_for_sst(config: &MemberConfig) -> Result<(u64, u64)> {
@@ -26,13 +27,21 @@ fn new_suffix() -> String {
 }
 
 /// Moves the data directory of a stopped server away, and returns its new path.
-pub(crate) fn move_datadir(config: &MemberConfig, is_space_checked: bool) -> Result<PathBuf, QuarantineError> {
+pub(crate) fn move_datadir(config: &MemberConfig, reason: QuarantineReason) -> Result<PathBuf, QuarantineError> {
+    let (datadir, mut suffix) = (DataDir::new(&config.mariadb.data_dir), new_suffix());
+    if let QuarantineReason::FailedDdl(ddl) = reason {
+        if let Some(earlier) = datadir.list_quarantined_and_abandoned_dirs().pop() {
+            return Err(QuarantineError::EarlierQuarantine(earlier));
+        }
+        // The name keeps the cause visible in the status after the member has rejoined.
+        suffix.extend(ddl.error.map(|error| format!("{DDL_ERROR_INFIX}{error}")));
+    }
     let io_error = |e| QuarantineError::Io(format!("{e:#}"));
     let (data_bytes, free_bytes) = measure_space_for_sst(config).map_err(io_error)?;
-    if free_bytes <= data_bytes && !is_space_checked {
+    if free_bytes <= data_bytes && reason != QuarantineReason::Restore {
         return Err(QuarantineError::NotEnoughSpace { data_bytes, free_bytes });
     }
-    DataDir::new(&config.mariadb.data_dir).quarantine(&new_suffix()).map_err(io_error)
+    datadir.quarantine(&suffix).map_err(io_error)
 }
 
 /// Links the files of a member that may differ into a quarantine directory, and returns its path. The SST script

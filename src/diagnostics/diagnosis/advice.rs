@@ -562,7 +562,7 @@ impl ProhibitedAction {
                  then obeys it in the middle of the recovery"
             }
             ProhibitedAction::KillDdlSession => {
-                "Do not kill a session that runs DDL, even if it waits: the members' schemas could end up different"
+                "Do not kill a session that runs DDL, even if it waits: a member on which it fails is removed"
             }
             ProhibitedAction::ReplaceAccountSource => {
                 "Do not restart or replace a member that still has the accounts: it may hold the only copy"
@@ -657,6 +657,9 @@ pub(super) fn adjust_advice_for_invalid_responses(
 /// Returns true if a member with this finding cannot become healthy without operator action.
 pub(super) fn needs_operator(finding: &MemberFinding) -> bool {
     use MemberCode::{AheadOfCluster, DiskFull, Inconsistent, JoinRefused, Misconfigured, TooManyConnections};
+    if let MemberFinding::InconsistentAfterFailedDdl { obstacle, .. } = finding {
+        return obstacle.is_some();
+    }
     matches!(
         finding.code(),
         AheadOfCluster | JoinRefused | Inconsistent | DiskFull | Misconfigured | TooManyConnections

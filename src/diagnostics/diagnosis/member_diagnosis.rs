@@ -53,6 +53,9 @@ impl MemberFinding {
                 MemberFinding::MemberDown(SupervisorPresence::Supervised(detail)),
                 MemberEvidence::SupervisorDetail(same),
             ) => detail == same,
+            (MemberFinding::InconsistentAfterFailedDdl { obstacle, .. }, MemberEvidence::SupervisorDetail(detail)) => {
+                obstacle.is_some() || *detail == ServerActivity::Inconsistent.to_string()
+            }
             (MemberFinding::Inconsistent { .. }, MemberEvidence::SupervisorDetail(detail)) => {
                 *detail == ServerActivity::Inconsistent.to_string()
             }

@@ -44,6 +44,14 @@ pub enum MemberFinding {
         unsupervised: bool,
         /// The table in which the difference was found, if the error log names it.
         table: Option<String>,
+        /// MariaDB's error number, if the vote was over a DDL statement and the error log shows it.
+        ddl_error: Option<u16>,
+    },
+    /// The member is inconsistent, but only lacks the effect of a DDL statement that failed on it.
+    InconsistentAfterFailedDdl {
+        error: Option<u16>,
+        /// Why the supervisor cannot quarantine the data yet.
+        obstacle: Option<String>,
     },
     WsrepDisabled,
     NonPrimary,
@@ -222,7 +230,7 @@ impl MemberFinding {
             | Self::StaleMemberBehind(_)
             | Self::StaleMemberOlderView
             | Self::MemberDown(_) => MemberCode::MemberDown,
-            Self::Inconsistent { .. } => MemberCode::Inconsistent,
+            Self::Inconsistent { .. } | Self::InconsistentAfterFailedDdl { .. } => MemberCode::Inconsistent,
             Self::WsrepDisabled
             | Self::ClusterNameMismatch
             | Self::TlsFailure(_)
@@ -320,8 +328,13 @@ impl fmt::Display for MemberFinding {
                 Some(Removal::Pending) | None => fault.fmt(f),
             },
             MemberFinding::Leaving => f.write_str("mariadbd is being stopped"),
-            MemberFinding::Inconsistent { succeeded_alone, unsupervised, table } => {
-                write_inconsistent_message(f, *succeeded_alone, *unsupervised, table.as_deref())
+            MemberFinding::Inconsistent { succeeded_alone, unsupervised, table, ddl_error } => {
+                let ddl = ddl_error.map(|error| format!("a DDL statement ({})", describe_ddl_error(error)));
+                let subject = ddl.or(table.as_ref().map(|table| format!("table {table}")));
+                write_inconsistent_message(f, *succeeded_alone, *unsupervised, subject)
+            }
+            MemberFinding::InconsistentAfterFailedDdl { error, obstacle } => {
+                write_failed_ddl_message(f, *error, obstacle.as_deref())
             }
             MemberFinding::WsrepDisabled => {
                 f.write_str("mariadbd is running without Galera: writes to it are not replicated")
@@ -500,17 +513,38 @@ fn format_queue_suffix(queue: u64) -> String {
     if queue == 0 { String::new() } else { format!("; {queue} transactions are in its receive queue") }
 }
 
+/// Returns the error number, with the usual cause if the error is one that makes DDL fail on some members only.
+pub(super) fn describe_ddl_error(error: u16) -> String {
+    let cause = match error {
+        1317 | 1969 => ": max_statement_time was exceeded",
+        1227 | 1698 => ": the client lacked a privilege, so check the definers and role grants that it created",
+        1845 | 1846 => ": the session's alter_algorithm does not allow it",
+        1021 | 1114 | 1878 => ": a disk is full",
+        _ => "",
+    };
+    format!("error {error}{cause}")
+}
+
+fn write_failed_ddl_message(f: &mut fmt::Formatter<'_>, error: Option<u16>, obstacle: Option<&str>) -> fmt::Result {
+    let error = error.map_or(String::new(), |error| format!(" ({})", describe_ddl_error(error)));
+    write!(f, "was removed because a DDL statement failed here{error}. It may have taken effect on the other members")?;
+    match obstacle {
+        Some(obstacle) => write!(f, ". The member waits: {obstacle}"),
+        None => f.write_str(". The member quarantines its data and rejoins by SST"),
+    }
+}
+
 fn write_inconsistent_message(
     f: &mut fmt::Formatter<'_>,
     succeeded_alone: bool,
     unsupervised: bool,
-    table: Option<&str>,
+    subject: Option<String>,
 ) -> fmt::Result {
     write!(
         f,
         "lost an inconsistency vote{} and was removed from the cluster. It may hold rows that no other member has. Its \
          data is kept until an operator decides",
-        table.map_or(String::new(), |table| format!(" over table {table}"))
+        subject.map_or(String::new(), |subject| format!(" over {subject}"))
     )?;
     // Galera's vote follows the majority, even if the majority's result was the failure.
     if succeeded_alone {

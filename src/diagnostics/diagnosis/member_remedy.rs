@@ -59,7 +59,11 @@ impl MemberRemedy {
             F::Inconsistent { .. } => {
                 run("this member may be the one with the correct data. List the options on its VM", REJOIN_COMMAND)
             }
-            F::JoinRefused(JoinRefused::NotAppliedYet { .. }) => MemberRemedy::WAIT,
+            F::InconsistentAfterFailedDdl { obstacle: Some(_), .. } => {
+                run("make room for its quarantine, and it rejoins", "galera-ctl runbook Inconsistent")
+            }
+            F::InconsistentAfterFailedDdl { obstacle: None, .. }
+            | F::JoinRefused(JoinRefused::NotAppliedYet { .. }) => MemberRemedy::WAIT,
             F::MemberDown(_) | F::JoinRefused(_) => {
                 run("if it does not start, see on its VM what it is waiting for", SUPERVISOR_LOG_COMMAND)
             }

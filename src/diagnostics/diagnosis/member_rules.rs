@@ -1,7 +1,7 @@
 //! Rules that diagnose a single member. The first match wins. A member outside the primary component is compared with
 //! that component.
 
-use galera::log_markers::{LogMarker, LogMarkerKind, last_component_status};
+use galera::log_markers::{LogMarker, LogMarkerKind, ddl_error_of_lost_vote, last_component_status};
 use galera::sst_log::SstRole;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
@@ -140,11 +140,7 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
         return MemberFinding::AheadOfCluster(message.unwrap_or(line).to_owned());
     }
     match server_state(observation) {
-        ServerState::Inconsistent => MemberFinding::Inconsistent {
-            succeeded_alone: observation.has_write_that_failed_on_peers(),
-            unsupervised: supervisor.is_none(),
-            table: observation.inconsistent_table(snapshot.peers),
-        },
+        ServerState::Inconsistent => classify_inconsistent(snapshot, observation),
         ServerState::WsrepDisabled => MemberFinding::WsrepDisabled,
         ServerState::Primary => observation.wsrep.as_ref().map_or_else(
             || classify_down(snapshot, observation),
@@ -368,6 +364,26 @@ fn flapping_delay_count(snapshot: &ClusterSnapshot, observation: &Observation) -
     counts.max().filter(|times| *times >= FLAPPING_DELAY_COUNT)
 }
 
+fn classify_inconsistent(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
+    let supervisor = observation.supervisor.status();
+    // The join rule judges the final position, which is known only after the server has stopped.
+    let may_join = |primary| match check_join(&observation.position_status, &observation.member_state, primary) {
+        Ok(_) | Err(JoinRefused::NotAppliedYet { .. }) => true,
+        Err(_) => observation.process.is_some(),
+    };
+    match observation.member_state.data.failed_ddl().zip(supervisor) {
+        Some((ddl, supervisor)) if snapshot.primary_component().is_some_and(may_join) => {
+            MemberFinding::InconsistentAfterFailedDdl { error: ddl.error, obstacle: supervisor.join_refusal.clone() }
+        }
+        _ => MemberFinding::Inconsistent {
+            succeeded_alone: observation.has_write_that_failed_on_peers(),
+            unsupervised: supervisor.is_none(),
+            table: observation.inconsistent_table(snapshot.peers),
+            ddl_error: ddl_error_of_lost_vote(&observation.monitoring.log_findings),
+        },
+    }
+}
+
 fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
     let supervisor = observation.supervisor.status();
     if let Some(fence) = supervisor.and_then(|s| s.fence.as_ref()) {
@@ -380,11 +396,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
         PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, .. }
     ) && !observation.needs_supervisor_to_inspect_datadir()
     {
-        return MemberFinding::Inconsistent {
-            succeeded_alone: observation.has_write_that_failed_on_peers(),
-            unsupervised: false,
-            table: observation.inconsistent_table(snapshot.peers),
-        };
+        return classify_inconsistent(snapshot, observation);
     }
     let refusal = snapshot
         .primary_component()

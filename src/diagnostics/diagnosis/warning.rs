@@ -7,6 +7,7 @@ use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::shell_commands::{REJOIN_COMMAND, errand_command};
 use protocol::types::crash_stats::CrashStats;
+use protocol::types::datadir::DDL_ERROR_INFIX;
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
@@ -15,6 +16,7 @@ use protocol::types::unsupported_tables::TableCountWithExamples;
 use super::codes::WarningCode;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};
 use super::member_differences::MemberDifferences;
+use super::member_finding::describe_ddl_error;
 use crate::backup_summary::format_age;
 
 /// A risk or secondary problem reported in addition to the cluster diagnosis.
@@ -501,10 +503,11 @@ fn write_quarantine_warning(
 ) -> fmt::Result {
     let describe =
         |paths: &[String], reason: &str| (!paths.is_empty()).then(|| format!("{reason}: {}", paths.join(" ")));
-    let reasons = [
-        describe(abandoned, "abandoned by an operator"),
-        describe(quarantined, "the cluster may lack some of its commits"),
-    ];
+    let ddl_error = quarantined.iter().rev().find_map(|path| path.rsplit_once(DDL_ERROR_INFIX)?.1.parse().ok());
+    let cause = ddl_error.map_or("the cluster may lack some of its commits".into(), |error| {
+        format!("DDL that took effect on the other members failed on it with {}", describe_ddl_error(error))
+    });
+    let reasons = [describe(abandoned, "abandoned by an operator"), describe(quarantined, &cause)];
     write!(
         f,
         "{member} has quarantined data that may contain transactions no other member has ({}). \

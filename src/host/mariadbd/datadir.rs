@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail};
 use galera::gcache::{GCACHE_FILE_NAME, parse_gcache_state_uuid};
 use galera::grastate::{self, Grastate};
 use galera::gvwstate::{self, SavedView};
+use galera::lost_vote::parse_gra_file_name;
 use galera::position::Position;
 use galera::prepare_log::missing_tablespaces;
 use galera::release_series::{ReleaseSeries, SERIES_MARKER_FILE, UPGRADE_INFO_FILES};
@@ -95,7 +96,12 @@ impl DataDir {
                 (false, false)
             }
         };
+        let failed_seqnos = self.list_failed_seqnos().unwrap_or_else(|e| {
+            record_error("GRA files", e);
+            Vec::new()
+        });
         DatadirState {
+            failed_seqnos,
             initialized,
             has_user_databases,
             grastate,
@@ -103,6 +109,17 @@ impl DataDir {
             gcache_state_uuid: self.read_gcache_preamble().and_then(|p| parse_gcache_state_uuid(&p)),
             read_error,
         }
+    }
+
+    fn list_failed_seqnos(&self) -> std::io::Result<Vec<u64>> {
+        let entries = match fs::read_dir(&self.path) {
+            Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
+            other => other?,
+        };
+        let names = entries.map(|entry| Ok(entry?.file_name())).collect::<std::io::Result<Vec<_>>>()?;
+        let mut seqnos: Vec<u64> = names.iter().filter_map(|name| parse_gra_file_name(name.to_str()?)).collect();
+        seqnos.sort_unstable();
+        Ok(seqnos)
     }
 
     pub fn list_databases(&self) -> std::io::Result<Vec<String>> {

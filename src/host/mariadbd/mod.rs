@@ -63,11 +63,23 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     if *mode == StartMode::Bootstrap {
         command.arg("--wsrep-new-cluster");
     }
+    command.arg(format!("{}{}", start_marks::SUPERVISED_ARGUMENT, wsrep_status_path(config).display()));
     // A full log disk must not prevent a start. A missing line proves nothing.
     if let Err(e) = start_marks::mark_supervised_start(config) {
         log::warn("error_log.mark_failed", &[("reason", &format!("{e:#}"))]);
     }
     command.spawn().with_context(|| format!("could not start {}", config.mariadb.program.display()))
+}
+
+fn wsrep_status_path(config: &MemberConfig) -> std::path::PathBuf {
+    config.paths.run_dir.join("wsrep-status.json")
+}
+
+/// Returns the `wsrep_status_file` of the server that the supervisor started last. Returns `None` if the file cannot be
+/// read, or an operator has started a server since.
+pub fn read_wsrep_status_file(config: &MemberConfig) -> Option<String> {
+    let bytes = std::fs::read(wsrep_status_path(config)).ok().filter(|_| !start_marks::has_manual_start(config))?;
+    Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Kills a newly started `mariadbd` and its children. Used if the supervisor cannot monitor the process.

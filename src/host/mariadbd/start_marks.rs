@@ -11,7 +11,8 @@ use crate::config::MemberConfig;
 use crate::files::{remove_durably, write_atomically};
 use crate::random::random_uuid;
 
-/// `my.cnf` makes every server write a status file, unless it has this argument.
+/// `my.cnf` makes every server write a status file there, unless it has this argument. A path after the argument names
+/// another file.
 pub const SUPERVISED_ARGUMENT: &str = "--loose-loose-wsrep-status-file=";
 
 fn status_file(config: &MemberConfig) -> PathBuf {

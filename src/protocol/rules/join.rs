@@ -25,8 +25,12 @@
 //!
 //! If only an upper bound of the position is known, the same conditions apply to the bound, and the data is
 //! quarantined. So is the data of a member without a reliable epoch history, and data that an operator discarded by
-//! restoring a backup (the one exception to condition 1). A member that Galera found inconsistent is refused even if it
-//! has an upper bound, and so is any other member with data but neither a position nor a bound.
+//! restoring a backup (the one exception to condition 1). A member with data but neither a position nor a bound is
+//! refused.
+//!
+//! So is a member that Galera found inconsistent, even with a bound, unless it only lacks the effect of a DDL statement.
+//! The statement must have failed on the member. The transactions that had queued behind the statement still commit on
+//! a writer, so each of those must have succeeded in the cluster too. The member's data is quarantined.
 //!
 //! A member with all its commits in the cluster may still hold different rows or definitions. An SST then keeps a copy:
 //! see [`may_differ`](super::repair::may_differ).
@@ -295,9 +299,9 @@ pub fn check_join(
         PositionStatus::Unknown { reason: UnknownPositionReason::SstInterrupted, .. } => {
             return Ok(JoinAllowed::RetrySst);
         }
-        // Only an operator may discard data that Galera found inconsistent.
-        PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, detail, .. } => {
-            return Err(JoinRefused::UnknownPosition(detail.clone()));
+        PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, detail, upper_bound } => {
+            let position = upper_bound.filter(|position| only_lacks_ddl(member_state, *position, primary));
+            (position.ok_or_else(|| JoinRefused::UnknownPosition(detail.clone()))?, false)
         }
         // An upper bound is enough to check that the cluster has everything the member might have.
         PositionStatus::Unknown { upper_bound: Some(position), .. } => (*position, false),
@@ -356,6 +360,14 @@ pub fn check_join(
         true => JoinAllowed::Behind { position },
         false => JoinAllowed::UpperBoundInCluster { upper_bound: position },
     })
+}
+
+/// Returns whether an inconsistent member that stopped at `position` has committed nothing that failed in the cluster.
+/// Seqnos alone do not show this, because a write set that fails keeps its seqno.
+fn only_lacks_ddl(member_state: &MemberState, position: Position, primary: &PrimaryComponent) -> bool {
+    let Some(ddl) = member_state.data.failed_ddl() else { return false };
+    let (is_last, since_ddl) = (position.seqno() <= ddl.seqno, ddl.seqno..=position.seqno());
+    is_last || primary.failed_seqnos.as_ref().is_some_and(|failed| !failed.iter().any(|it| since_ddl.contains(it)))
 }
 
 /// Explains an unknown position that is probably caused by a full disk. In that case the operator must free space
@@ -444,12 +456,39 @@ mod tests {
             max_seqno,
             has_lagging_member: false,
             fully_applied_seqno: None,
+            failed_seqnos: Some([].into()),
             forked_members: Vec::new(),
             is_view_changing: false,
             epochs: epoch_history(&[(1, 0), (2, 34)]),
             unrecorded_member: None,
             awaits_first_epoch: false,
         }
+    }
+
+    // Covers: T4, Q11
+    #[test]
+    fn inconsistent_member_joins_only_if_it_lacks_nothing_but_failed_ddl() {
+        use crate::state::FailedDdl;
+        let rows: [(_, _, Option<&[u64]>, _, _); 7] = [
+            (Some(40), 40, None, true, "the statement was the member's last write set"),
+            (Some(40), 43, Some(&[12, 44]), true, "queued transactions succeeded everywhere"),
+            (Some(40), 43, Some(&[43]), false, "a queued transaction failed in the cluster"),
+            (Some(40), 43, Some(&[40]), false, "the statement failed in the cluster too, in another way"),
+            (Some(40), 43, None, false, "a member may hide a failure"),
+            (Some(40), 101, Some(&[]), false, "the cluster has not applied the queued transactions"),
+            (None, 40, Some(&[]), false, "a vote over rows, or a statement that succeeded"),
+        ];
+        check_all_rows(rows, |(ddl_seqno, seqno, failed, may_join, case)| {
+            let mut state = state_in_epoch(2, &[(1, 0), (2, 34)]);
+            ddl_seqno.into_iter().for_each(|seqno| state.mark_ddl_failed(FailedDdl { seqno, error: None }));
+            state.mark_inconsistent();
+            let upper_bound = Position::new(STATE_UUID, seqno).unwrap();
+            let status =
+                PositionStatus::unknown(UnknownPositionReason::Inconsistent, "").with_upper_bound(Some(upper_bound));
+            let failed_seqnos = failed.map(|seqnos| seqnos.iter().copied().collect());
+            let result = check_join(&status, &state, &PrimaryComponent { failed_seqnos, ..primary_component(100) });
+            assert_eq!(result.ok(), may_join.then_some(JoinAllowed::UpperBoundInCluster { upper_bound }), "{case}");
+        });
     }
 
     fn state_in_epoch(epoch_id: u128, epoch_specs: &[(u128, u64)]) -> MemberState {
@@ -492,7 +531,13 @@ mod tests {
             join(previous.clone().with(|s| s.data.divergence = Some(Divergence { at: Some(position_at(20)) }))),
             "ahead"
         );
-        assert!(MemberState::rebuild(Some(&previous.with(|s| s.data.inconsistent = true))).data.inconsistent);
+        assert!(
+            MemberState::rebuild(Some(
+                &previous.with(|s| s.data.inconsistency = Some(crate::state::Inconsistency::Other))
+            ))
+            .data
+            .is_inconsistent()
+        );
     }
 
     // Covers: Q9, Q10, H13, A1, A2, A8, A11, T9

@@ -223,7 +223,7 @@ pub fn position_from_files(
         FileState::Absent | FileState::Corrupt(_) => None,
     };
     let zeroed = grastate.is_none_or(|s| s.uuid.is_nil());
-    if member_state.data.inconsistent && disk.has_data() {
+    if member_state.data.is_inconsistent() && disk.has_data() {
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::Inconsistent);
     }
     // An inconsistency vote also zeroes grastate.dat, so rule that out before blaming an interrupted join. A client can
@@ -524,6 +524,7 @@ mod tests {
             grastate,
             saved_view: FileState::Absent,
             gcache_state_uuid: cache,
+            failed_seqnos: Vec::new(),
         }
     }
 
@@ -567,7 +568,9 @@ mod tests {
         let fresh = MemberState::default();
         let joining = state_from(with_pending_join(Some(9)));
         let known = state_from(with_last_position(9));
-        let inconsistent = state_from(MemberStateFields::clone(&known).with(|s| s.data.inconsistent = true));
+        let inconsistent = state_from(
+            MemberStateFields::clone(&known).with(|s| s.data.inconsistency = Some(crate::state::Inconsistency::Other)),
+        );
         let (this_boot, other_boot) = (Some(Uuid::from_u128(1)), Some(Uuid::from_u128(2)));
         let after_sst = |boot_id: Option<Uuid>, fields: MemberStateFields| {
             state_from(fields.with(|s| s.data.unsynced_sst = boot_id.map(UnsyncedSst::InBoot)))

@@ -32,6 +32,9 @@ pub struct PrimaryComponent {
     /// The highest seqno of a member that had drained its receive queue, as confirmed by a causal read. `None` if no
     /// member confirmed that.
     pub fully_applied_seqno: Option<u64>,
+    /// The seqnos of the latest write sets that failed on some member. `None` if a member might not show a failure,
+    /// because its agent is unreachable or its disk is full or unreadable.
+    pub failed_seqnos: Option<BTreeSet<u64>>,
     /// The merged epoch history of the members; empty if their histories conflict.
     pub epochs: EpochHistory,
     /// Members whose epoch histories conflict, or that differ in both view and history and so may no longer be one
@@ -191,7 +194,10 @@ fn build_primary_component(mut members: Vec<&Observation>) -> PrimaryComponent {
     let histories_differ = known.next().is_some_and(|first| known.any(|history| differ(history, first)));
     let seqnos = || wsreps().filter_map(|w| w.last_committed);
     let applied = members.iter().filter(|o| o.applied_all_delivered).filter_map(|o| o.wsrep.as_ref()?.last_committed);
+    let hides_failures = |o: &&Observation| o.disk.read_error.is_some() || o.monitoring.host.is_disk_full();
+    let shows_failures = members.len() >= data_member_count as usize && !members.iter().any(hides_failures);
     PrimaryComponent {
+        failed_seqnos: shows_failures.then(|| members.iter().flat_map(|o| &o.disk.failed_seqnos).copied().collect()),
         awaits_first_epoch: !members.iter().any(has_epochs) && members.iter().any(|o| o.supervisor.status().is_some()),
         synced_members: members.iter().filter(|o| o.wsrep.as_ref().is_some_and(|w| w.is_synced())).map(name).collect(),
         has_donor: wsreps().any(|w| matches!(w.local_state, WsrepLocalState::Synced | WsrepLocalState::Donor)),

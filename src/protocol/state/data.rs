@@ -24,12 +24,42 @@ pub struct DataState {
     /// Identity of the data files when the member was last Synced, used to detect a manually replaced data directory.
     /// Cleared when a join starts or a local bootstrap is committed.
     pub identity: Option<DatadirIdentity>,
-    /// Whether Galera's inconsistency voting evicted this member, which must then not join or bootstrap automatically.
-    /// Cleared at Synced, and when a local bootstrap is committed.
-    pub inconsistent: bool,
+    /// The record that Galera's inconsistency voting evicted this member, whose data then never enters the cluster
+    /// automatically. Cleared at Synced, and when a local bootstrap is committed.
+    pub inconsistency: Option<Inconsistency>,
     /// The record that this member refused to join a primary component that lacks some of its data. Cleared by the same
-    /// events as `inconsistent`.
+    /// events as `inconsistency`.
     pub divergence: Option<Divergence>,
+}
+
+impl DataState {
+    pub fn is_inconsistent(&self) -> bool {
+        self.inconsistency.is_some()
+    }
+
+    pub fn failed_ddl(&self) -> Option<FailedDdl> {
+        match self.inconsistency? {
+            Inconsistency::FailedDdl(ddl) => Some(ddl),
+            Inconsistency::Other => None,
+        }
+    }
+}
+
+/// Why Galera evicted a member as inconsistent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(tag = "type", content = "detail", rename_all = "snake_case")]
+pub enum Inconsistency {
+    FailedDdl(FailedDdl),
+    /// A write set succeeded only here, a row change failed, or the cause is not proven.
+    Other,
+}
+
+/// A DDL statement that failed on this member and had another result on the others. See [`galera::lost_vote`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FailedDdl {
+    pub seqno: u64,
+    /// MariaDB's error number, if the error log shows it. Only for messages.
+    pub error: Option<u16>,
 }
 
 /// A record that this member refused to join a primary component that lacks some of its data. The cluster has continued

@@ -30,7 +30,7 @@ use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 pub use self::bootstrap::{BootstrapIntent, BootstrapProgress, BootstrapState, PendingEpoch};
-pub use self::data::{DataState, DatadirIdentity, Divergence, UnsyncedSst};
+pub use self::data::{DataState, DatadirIdentity, Divergence, FailedDdl, Inconsistency, UnsyncedSst};
 pub use self::join::{DatadirFingerprint, JoinState, PendingJoin};
 pub use self::membership::{AppliedBeforeViewCheckpoint, KnownMember, LastViewState, PeerRecords};
 pub use self::origin::OriginRecords;

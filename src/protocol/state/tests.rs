@@ -402,7 +402,7 @@ fn sync_keeps_absent_members_and_clears_bootstrap_blockers() {
     sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2]);
     assert_eq!(state.peers.gracefully_departed, ["mysql/2"], "mysql/1 is back");
     assert_eq!(state.peers.known_members, known_members(&[0, 1, 2]), "mysql/3 was removed from the deployment");
-    assert_eq!((state.data.inconsistent, state.data.divergence), (false, None));
+    assert_eq!((state.data.inconsistency, state.data.divergence), (None, None));
 }
 
 #[test]

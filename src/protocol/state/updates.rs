@@ -7,8 +7,8 @@ use galera::uuid::Uuid;
 
 use super::{
     BootstrapIntent, BootstrapProgress, BootstrapState, CleanShutdown, DataState, DatadirFingerprint, Divergence,
-    JoinState, KnownMember, LastViewState, MemberState, MemberStateFields, PeerRecords, PendingEpoch, PendingJoin,
-    StateIntegrity, SyncedMemberSnapshot, UnsyncedSst,
+    FailedDdl, Inconsistency, JoinState, KnownMember, LastViewState, MemberState, MemberStateFields, PeerRecords,
+    PendingEpoch, PendingJoin, StateIntegrity, SyncedMemberSnapshot, UnsyncedSst,
 };
 use crate::types::cluster_topology::Member;
 use crate::types::epoch::{Epoch, EpochHistory};
@@ -328,9 +328,14 @@ impl MemberState {
         }
     }
 
-    /// Records that Galera's inconsistency voting evicted this member.
+    /// Records that Galera's inconsistency voting evicted this member. Keeps a known cause.
     pub fn mark_inconsistent(&mut self) {
-        self.0.data.inconsistent = true;
+        self.0.data.inconsistency.get_or_insert(Inconsistency::Other);
+    }
+
+    /// Records that the member was evicted because a DDL statement failed on it.
+    pub fn mark_ddl_failed(&mut self, ddl: FailedDdl) {
+        self.0.data.inconsistency = Some(Inconsistency::FailedDdl(ddl));
     }
 
     /// Records that a primary component lacks some of this member's data. Only the first known `diverged_at` is kept.
@@ -411,6 +416,6 @@ impl MemberState {
     /// Clears the flags that disqualify this member from bootstrapping. Called once its data is the cluster's data,
     /// after its own bootstrap or at Synced.
     fn clear_bootstrap_blockers(&mut self) {
-        (self.0.data.inconsistent, self.0.data.divergence) = (false, None);
+        (self.0.data.inconsistency, self.0.data.divergence) = (None, None);
     }
 }

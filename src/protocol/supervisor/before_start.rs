@@ -171,6 +171,10 @@ impl Supervisor {
                 return self.update_state(MemberState::reset_local_data_fields, AfterEffects::PrepareEmptyDatadir);
             }
             Err(QuarantineError::Io(reason)) => (reason, String::new()),
+            Err(QuarantineError::EarlierQuarantine(path)) => (
+                format!("its data must be quarantined before an SST, but {} is still there", path.display()),
+                ". Delete that directory once you no longer need it: `galera-ctl runbook DataQuarantined`".into(),
+            ),
             Err(QuarantineError::NotEnoughSpace { data_bytes, free_bytes }) => (
                 format!(
                     "this member's data must be quarantined before an SST, because the cluster may lack some of its \

@@ -69,7 +69,7 @@ impl Supervisor {
             Effect::SaveState(state) => self.member_state = *state,
             Effect::SaveFence(fence) => self.fence = Some(ActiveFence { fence, requested_at: self.now }),
             Effect::RemoveFence => self.forget_fence(),
-            Effect::QuarantineDatadir { .. } => self.set_stage(SupervisorStage::Preparing),
+            Effect::QuarantineDatadir(_) => self.set_stage(SupervisorStage::Preparing),
             Effect::AbandonDatadir(_) => {
                 // An unreadable state file may have been moved away without a new one being written.
                 self.reload_state_if_unreadable();

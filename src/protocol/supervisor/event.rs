@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use galera::grastate::Grastate;
 use galera::gvwstate::{SavedView, ViewId};
+use galera::log_markers::{ddl_error_of_lost_vote, log_markers_of_last_run};
+use galera::lost_vote::find_failed_ddl;
 use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepStatus;
@@ -18,7 +20,7 @@ use crate::exit_codes::ProgramExit;
 use crate::rules::position::DatadirInspection;
 use crate::rules::primary_origin::PrimaryOrigin;
 use crate::state::{
-    AppliedBeforeViewCheckpoint, DatadirFingerprint, DatadirIdentity, MemberNameAndInstanceId, MemberState,
+    AppliedBeforeViewCheckpoint, DatadirFingerprint, DatadirIdentity, FailedDdl, MemberNameAndInstanceId, MemberState,
 };
 use crate::types::control::ControlRequest;
 use crate::types::datadir::{DatadirState, FileState};
@@ -110,11 +112,20 @@ pub struct LocalSnapshot {
     pub staged_state_uuid: Option<Uuid>,
     /// The end of MariaDB's error log, without client text. Omits earlier runs while a `mariadbd` is supervised.
     pub error_log: String,
+    /// The contents of the supervised server's `wsrep_status_file`.
+    pub wsrep_status_file: Option<String>,
     pub maintenance: LocalMaintenanceRecords,
     pub is_server_alive: bool,
 }
 
 impl LocalSnapshot {
+    /// Returns the DDL statement whose failure has removed the supervised server from the cluster.
+    pub(super) fn failed_ddl(&self) -> Option<FailedDdl> {
+        let position = find_failed_ddl(self.wsrep_status_file.as_ref()?, &self.disk.failed_seqnos)?;
+        let error = ddl_error_of_lost_vote(&log_markers_of_last_run(&self.error_log));
+        Some(FailedDdl { seqno: position.seqno(), error })
+    }
+
     /// Returns the contents of `gvwstate.dat`.
     pub(super) fn saved_view(&self) -> Option<&SavedView> {
         self.disk.saved_view.content()
@@ -176,6 +187,8 @@ pub enum QuarantineError {
         data_bytes: u64,
         free_bytes: u64,
     },
+    /// This earlier quarantine or abandoned directory remains. Repeated failures must not fill the disk with copies.
+    EarlierQuarantine(PathBuf),
     Io(String),
 }
 

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 pub const QUARANTINE_PREFIX: &str = "quarantined-";
 /// Name prefix of a data directory that an operator abandoned.
 pub const ABANDONED_PREFIX: &str = "abandoned-";
+/// In the name of a quarantined directory, precedes the error number of the DDL statement that removed the member.
+pub const DDL_ERROR_INFIX: &str = "-ddl-error-";
 
 /// Returns the suffix for a data directory that is moved away at `time`, which is in RFC 3339 format.
 pub fn timestamped_dir_suffix(prefix: &str, time: &str) -> String {
@@ -47,6 +49,8 @@ pub struct DatadirState {
     pub saved_view: FileState<SavedView>,
     /// The state UUID in the preamble of `galera.cache`.
     pub gcache_state_uuid: Option<Uuid>,
+    /// The seqnos of the latest write sets that an applier failed to apply, from the names of the `GRA_*.log` files.
+    pub failed_seqnos: Vec<u64>,
 }
 
 impl DatadirState {

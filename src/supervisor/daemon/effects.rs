@@ -57,8 +57,9 @@ impl SupervisorExecutor {
             Effect::SetSafeToBootstrap => datadir.set_safe_to_bootstrap(),
             Effect::MoveGvwstate => datadir.back_up_and_disable_gvwstate(store.dir()),
             // In the background, because measuring the data directory can be slow.
-            &Effect::QuarantineDatadir { is_space_checked } => self
-                .spawn_task(move |config| SupervisorEvent::QuarantineFinished(move_datadir(config, is_space_checked))),
+            &Effect::QuarantineDatadir(reason) => {
+                self.spawn_task(move |config| SupervisorEvent::QuarantineFinished(move_datadir(config, reason)))
+            }
             Effect::AbandonDatadir(options) => abandon_datadir(datadir, options),
             Effect::CopyStateIntoDatadir => store.copy_member_state_to(data_path),
             Effect::InstallBackup => rename_durably(&datadir.sibling_path(RESTORE_DIR_SUFFIX), data_path),

@@ -52,6 +52,17 @@ pub(super) fn assert_golden_screen((peers, name, description): (Vec<PeerStatus>,
     golden::assert_matches_golden(&format!("status-{name}"), description, &screen);
 }
 
+fn after_failed_ddl(join_refusal: Option<&str>) -> Observation {
+    down_member(2, 9).with(|o| {
+        let (reason, upper_bound) = (UnknownPositionReason::Inconsistent, Some(position_at(9)));
+        o.position_status = PositionStatus::Unknown { reason, detail: String::new(), upper_bound };
+        o.member_state.mark_ddl_failed(protocol::state::FailedDdl { seqno: 9, error: Some(1969) });
+        if let protocol::types::observation::SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
+            supervisor.join_refusal = join_refusal.map(str::to_owned);
+        }
+    })
+}
+
 /// Adds what a deployed member reports: its AZ, version, disk, backups, and that the writer is `mysql/1`.
 pub(super) fn deployed(observation: Observation) -> PeerStatus {
     let index = reachable(observation.clone()).member.index;
@@ -148,6 +159,14 @@ fn screens_of_common_incidents() {
             "all crashed, and one VM is gone",
         ),
         (with_third(inconsistent), "inconsistent", "one member lost an inconsistency vote"),
+        (with_third(after_failed_ddl(None)), "failed-ddl", "an ALTER TABLE timed out on the former writer"),
+        (
+            with_third(after_failed_ddl(Some(
+                "its data must be quarantined before an SST, but data.quarantined-1 is still there",
+            ))),
+            "failed-ddl-again",
+            "the same, with an earlier quarantine",
+        ),
         (with_third(full), "disk-full", "one member cannot start on its full disk"),
         (
             [primary_of_three(0), locked, primary_of_three(2)].map(deployed).to_vec(),

@@ -305,7 +305,7 @@ fn potential_losses(
         if state.origin.unrecorded_bootstrap_view.is_some() {
             Some(MemberBlockerOrLoss::DivergedAtManualBootstrap(name, position))
         } else {
-            state.data.inconsistent.then_some(MemberBlockerOrLoss::DiffersFromInconsistentMember(name))
+            state.data.is_inconsistent().then_some(MemberBlockerOrLoss::DiffersFromInconsistentMember(name))
         }
     };
     let others = evidence.cluster.members.iter().filter(|m| m.name != force.node);

@@ -144,7 +144,7 @@ impl RunningServer {
     fn record_wsrep(&mut self, wsrep: Option<WsrepStatus>, now: Instant) -> bool {
         let view_key = |w: &WsrepStatus| (w.local_state, w.cluster_status, w.cluster_size, w.cluster_conf_id);
         let changed = self.last_wsrep().map(view_key) != wsrep.as_ref().map(view_key);
-        // An inconsistent member is not restarted, so that an operator can inspect it.
+        // An inconsistent member keeps running for inspection, unless a failed DDL statement lets it rejoin.
         let is_disconnected = |w: &&WsrepStatus| {
             w.cluster_status == WsrepClusterStatus::Disconnected && w.local_state != WsrepLocalState::Inconsistent
         };
@@ -181,9 +181,11 @@ impl RunningServer {
     }
 
     /// Returns whether the process never served (after a failed transfer, for example) or is disconnected. Such a
-    /// process often ignores SIGTERM.
+    /// process often ignores SIGTERM. So can an inconsistent one, whose clients' commits may wait forever.
     pub(super) fn may_ignore_sigterm(&self) -> bool {
-        !self.may_have_served || self.disconnected_since.is_some()
+        !self.may_have_served
+            || self.disconnected_since.is_some()
+            || self.has_local_state(WsrepLocalState::Inconsistent)
     }
 
     /// Returns the seconds since the view or local wsrep state last changed; `None` if the last probe got no answer.
@@ -336,6 +338,7 @@ impl Supervisor {
             gcomm_uuid: wsrep.gcomm_uuid,
             saved_view: local.saved_view(),
             sst: self.logged_sst(local),
+            failed_ddl: local.failed_ddl(),
         }
     }
 

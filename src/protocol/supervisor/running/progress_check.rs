@@ -9,7 +9,7 @@ use galera::wsrep::WsrepLocalState;
 use serde_json::json;
 
 use super::donor_watchdog::{DonorWatchdog, OutgoingTransferSample};
-use super::startup_watchdog::StartupSample;
+use super::startup_watchdog::{RestartReason, StartupSample};
 use crate::log_event::LogEvent;
 use crate::maintenance::{MaintenanceGatedAction, maintenance_block_reason};
 use crate::supervisor::command::{AfterEffects, SupervisorCommand};
@@ -40,7 +40,10 @@ impl Supervisor {
             || server.donor_watchdog.has_transfer() && server.non_primary_wsrep().is_none();
         let is_catching_up = server.is_starting() || server.has_local_state(WsrepLocalState::Joined);
         // A sample reads the error log and `/proc`, so take none from a server that no watchdog applies to.
-        if is_donor || is_catching_up || server.disconnected_since.is_some() || server.isolated_for_shutdown {
+        let may_be_aborted = server.disconnected_since.is_some()
+            || server.isolated_for_shutdown
+            || server.is_evicted_for_failed_ddl(&self.member_state);
+        if is_donor || is_catching_up || may_be_aborted {
             // Listing the ports makes the kernel walk all its connections, and matters only for an adopted server.
             let check_client_port = server.process.start_mode == StartMode::Adopted && server.is_socket_closed;
             self.commands.push(SupervisorCommand::SampleServer { is_donor, check_client_port });
@@ -135,7 +138,8 @@ impl Supervisor {
         let blocked = self.local_maintenance_block(MaintenanceGatedAction::AbortStart, local);
         let SupervisorStage::Running(server) = &mut self.stage else { return };
         let timeouts = self.settings.startup_timeouts;
-        match (server.abort_reason(&local.error_log, timeouts, self.now), blocked) {
+        let failed_ddl = server.is_evicted_for_failed_ddl(&self.member_state).then_some(RestartReason::FailedDdl);
+        match (failed_ddl.or_else(|| server.abort_reason(&local.error_log, timeouts, self.now)), blocked) {
             (None, _) => server.abort_blocked_reason = None,
             (Some(reason), None) => self.begin_stop(StopReason::Aborted(reason), self.settings.stop_timeout),
             (Some(reason), Some(blocked)) => {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use galera::log_markers::{
     find_fatal_gcomm_error, find_quorum_failure, find_restart_required_error, is_in_primary_component,
 };
-use galera::wsrep::WsrepStatus;
+use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use super::RunningServer;
 use super::donor_watchdog::is_donor_without_transfer;
@@ -50,6 +50,11 @@ impl RunningServer {
             return Some(RestartReason::FatalLogLine(line.to_owned()));
         }
         self.startup_watchdog.abort_reason(self.process.start_mode, timeouts, now)
+    }
+
+    /// Returns whether the server must stop so that the join rule can judge its final position.
+    pub(super) fn is_evicted_for_failed_ddl(&self, member_state: &MemberState) -> bool {
+        self.has_local_state(WsrepLocalState::Inconsistent) && member_state.data.failed_ddl().is_some()
     }
 
     /// Tracks for how long this member has been a donor without a transfer.

@@ -39,6 +39,8 @@ pub enum RestartReason {
     IsolatedForShutdown,
     /// The server is disconnected from its Galera group.
     Disconnected,
+    /// Galera evicted the server because a DDL statement failed on it.
+    FailedDdl,
     /// The server stays Donor/Desynced although its state transfer has ended.
     DonorWithoutTransfer,
     /// Galera logged this line, which means that the process cannot continue.
@@ -67,6 +69,7 @@ impl fmt::Display for RestartReason {
                 f.write_str("a previous galera-start isolated mariadbd for a shutdown and did not finish stopping it")
             }
             RestartReason::Disconnected => f.write_str("mariadbd is running but disconnected from its Galera group"),
+            RestartReason::FailedDdl => f.write_str("Galera removed this member because a DDL statement failed on it"),
             RestartReason::DonorWithoutTransfer => {
                 f.write_str("mariadbd is still Donor/Desynced although its state transfer has ended")
             }

@@ -75,6 +75,7 @@ impl TestExecutor {
             disk: own.disk,
             staged_state_uuid: None,
             error_log: String::new(),
+            wsrep_status_file: None,
             maintenance: own.maintenance,
             is_server_alive: true,
         };

@@ -170,6 +170,20 @@ fn donation_is_watched_while_its_script_runs_in_a_primary_component() {
 }
 
 #[test]
+fn inconsistent_server_is_stopped_only_after_failed_ddl_and_outside_maintenance() {
+    let lost_vote = format!("WSREP: Inconsistency detected: Inconsistent by consensus on {}", position_at(9));
+    let rows =
+        [(lost_vote.as_str(), false, true), (&lost_vote, true, false), ("WSREP: Vote 0 (success)", false, false)];
+    check_all_rows(rows, |(error, in_maintenance, is_stopped)| {
+        let mut vm = TestExecutor::synced();
+        vm.set_maintenance(in_maintenance);
+        vm.sample.local.wsrep_status_file = Some(serde_json::json!({ "errors": [{ "msg": error }] }).to_string());
+        vm.probe(wsrep_in(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent));
+        assert_eq!(vm.first_second_with("FinalProbe").is_some(), is_stopped, "{error}");
+    });
+}
+
+#[test]
 fn each_loss_of_quorum_is_logged_once() {
     let mut vm = TestExecutor::synced();
     for _ in 0..2 {

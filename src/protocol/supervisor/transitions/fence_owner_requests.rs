@@ -194,7 +194,7 @@ impl Transitions<'_> {
             request.build_epoch(self.member_name, &builder.state.epoch_history, self.cluster_name);
         // Members that continued without an inconsistent member have other commits under the same seqnos, from an unknown
         // point on. With 0, each of them counts as diverged instead of receiving an IST.
-        let start_seqno = if builder.state.data.inconsistent { 0 } else { next.start_seqno };
+        let start_seqno = if builder.state.data.is_inconsistent() { 0 } else { next.start_seqno };
         let epoch = Epoch { created_at, start_seqno, ..next };
         builder.push(Effect::Log(LogEvent::journal_only("bootstrap.started", json!({ "epoch": epoch }))));
         builder.update_state(|state| {

@@ -51,7 +51,7 @@ use self::synced::{UnprovenEpochOrigin, estimate_bootstrap_seqno, manual_bootstr
 use crate::log_event::LogEvent;
 use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::position::{DataSuspicion, DatadirInspection};
-use crate::state::{BootstrapProgress, DatadirFingerprint, MemberState, UnsyncedSst};
+use crate::state::{BootstrapProgress, DatadirFingerprint, FailedDdl, MemberState, UnsyncedSst};
 use crate::types::datadir::FileState;
 use crate::types::epoch::Epoch;
 use crate::types::fence::{Fence, OperationOutcome};
@@ -78,10 +78,7 @@ pub enum Effect {
     /// Moves `gvwstate.dat` away, so that Galera does not attempt PC recovery from it.
     MoveGvwstate,
     /// Renames the data directory to keep its contents, leaving the member without data.
-    QuarantineDatadir {
-        /// Whether a restore has already checked that its data fits, which may be much less than this member's.
-        is_space_checked: bool,
-    },
+    QuarantineDatadir(QuarantineReason),
     /// Renames or deletes the data directory at an operator's request.
     AbandonDatadir(AbandonOptions),
     /// Copies the member state file, unchanged, into the data directory.
@@ -101,7 +98,7 @@ pub enum Effect {
 impl Effect {
     /// Returns whether the effect may be executed only while `mariadbd` is down.
     pub fn requires_stopped_server(&self) -> bool {
-        matches!(self, Effect::StartServer(_) | Effect::QuarantineDatadir { .. } | Effect::AbandonDatadir(_))
+        matches!(self, Effect::StartServer(_) | Effect::QuarantineDatadir(_) | Effect::AbandonDatadir(_))
     }
 }
 
@@ -153,6 +150,17 @@ pub struct ServerProbeResult<'a> {
     pub saved_view: Option<&'a SavedView>,
     /// The record of unflushed SST data; `None` if the error log shows no SST.
     pub sst: Option<UnsyncedSst>,
+    pub failed_ddl: Option<FailedDdl>,
+}
+
+/// Why a data directory is quarantined before a join.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum QuarantineReason {
+    /// The cluster is not known to have all of the data.
+    Unproven,
+    /// A restore discarded the data. It has already checked that its own data fits, which may be much less.
+    Restore,
+    FailedDdl(FailedDdl),
 }
 
 /// The state of the data when `mariadbd` was started for PC recovery. Used to record a pending join if the member turns
@@ -358,7 +366,10 @@ impl ServerProbeResult<'_> {
     /// and the current primary view.
     fn record_in_state(&self, state: &mut MemberState) {
         if self.local_state == WsrepLocalState::Inconsistent {
-            return state.mark_inconsistent();
+            return match self.failed_ddl {
+                Some(ddl) => state.mark_ddl_failed(ddl),
+                None => state.mark_inconsistent(),
+            };
         }
         if !self.is_primary {
             return;

@@ -50,7 +50,7 @@ impl Transitions<'_> {
         options: AbandonOptions,
     ) -> Result<Vec<Effect>, RequestError> {
         // An inconsistent member's `mariadbd` is still running. Stop it now; the caller then repeats the request.
-        if self.state.data.inconsistent && !is_stopped_phase(phase) {
+        if self.state.data.is_inconsistent() && !is_stopped_phase(phase) {
             return Ok(vec![Effect::StopServer(StopReason::DataAbandoned)]);
         }
         if !is_stopped_phase(phase) {

@@ -4,7 +4,7 @@ use galera::position::Position;
 use serde_json::json;
 
 use super::stop::StopReason;
-use super::{Effect, ServerStartInputs, StartOptions, Transitions};
+use super::{Effect, QuarantineReason, ServerStartInputs, StartOptions, Transitions};
 use crate::log_event::LogEvent;
 use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::donor_selection::{DonorSelection, select_donors};
@@ -69,12 +69,13 @@ impl Transitions<'_> {
         peers: &[PeerStatus],
     ) -> Vec<Effect> {
         if !allowed.cluster_has_all_data() {
-            return vec![
-                Effect::Log(LogEvent::warn("data.quarantine_planned", &[("reason", allowed)])),
-                Effect::QuarantineDatadir {
-                    is_space_checked: matches!(allowed, JoinAllowed::DiscardedByRestore { .. }),
-                },
-            ];
+            let reason = match (allowed, self.state.data.failed_ddl()) {
+                (JoinAllowed::DiscardedByRestore { .. }, _) => QuarantineReason::Restore,
+                (_, Some(ddl)) => QuarantineReason::FailedDdl(ddl),
+                (_, None) => QuarantineReason::Unproven,
+            };
+            let event = LogEvent::warn("data.quarantine_planned", &[("reason", allowed)]);
+            return vec![Effect::Log(event), Effect::QuarantineDatadir(reason)];
         }
         let mut builder = self.effect_builder();
         // Persist the pending join first. It shows that the join rule passed, and explains the state of the files if

@@ -98,7 +98,7 @@ impl Transitions<'_> {
                 if let Some(snapshot) = before_stop.last_probe {
                     snapshot.record_in_state(state);
                 }
-                if let Some(view) = before_stop.saved_view.filter(|_| !state.data.inconsistent) {
+                if let Some(view) = before_stop.saved_view.filter(|_| !state.data.is_inconsistent()) {
                     state.record_primary_view(view.clone());
                 }
                 // Unless the member is known to be non-primary, assume that the others continue without it.

@@ -521,7 +521,7 @@ fn state_transfer_progress_is_persisted_during_startup() {
 fn probe_persists_what_galera_does_not() {
     let view = saved_view(&[0, 1]);
     let rows = [
-        (base_state(), WsrepLocalState::Inconsistent, false, "[data.inconsistent]", "no Galera file records the vote"),
+        (base_state(), WsrepLocalState::Inconsistent, false, "[data.inconsistency]", "no Galera file records the vote"),
         (pending_epoch_state(true), WsrepLocalState::Initialized, false, "", "not primary yet"),
         (
             pending_epoch_state(true),
@@ -553,8 +553,14 @@ fn probe_persists_what_galera_does_not() {
         ),
     ];
     check_all_rows(rows, |(member_state, local_state, is_primary, expected, case)| {
-        let snapshot =
-            ServerProbeResult { local_state, is_primary, gcomm_uuid: None, saved_view: Some(&view), sst: None };
+        let snapshot = ServerProbeResult {
+            local_state,
+            is_primary,
+            gcomm_uuid: None,
+            saved_view: Some(&view),
+            sst: None,
+            failed_ddl: None,
+        };
         assert_eq!(describe_effects(&member_state, &unfenced(&member_state).on_probe(&snapshot)), expected, "{case}");
     });
 }
@@ -586,7 +592,7 @@ fn position_recovery_findings_are_persisted() {
             base_state(),
             inspection(|f| f.suspicion = DataSuspicion::Inconsistent),
             false,
-            "[data.inconsistent]",
+            "[data.inconsistency]",
             "the error log is lost with the VM",
         ),
         (
@@ -899,7 +905,7 @@ fn datadir_is_abandoned_before_state_is_reset() {
             unfenced(&inconsistent),
             SupervisorPhase::Waiting,
             9,
-            Ok("AbandonDatadir [data.epoch_id data.inconsistent]"),
+            Ok("AbandonDatadir [data.epoch_id data.inconsistency]"),
             "the repeated request succeeds",
         ),
         (

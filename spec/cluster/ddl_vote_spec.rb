@@ -1,0 +1,192 @@
+# frozen_string_literal: true
+
+require_relative 'support/guide_page'
+require_relative 'support/one_sided_ddl'
+
+RSpec.describe 'DDL that fails on some members only', type: :cluster do
+  properties = ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.gcache_size' => '64M')
+
+  shared_examples 'a vote on DDL' do |*gate|
+    it 'removes a writer on which it times out, which then rejoins with the right values', *gate do
+      with_writes do
+        time_out
+        wait('the next writer') { standbys.include?(served_by('proxy/0')) }
+        expect(error_of('INSERT INTO ledger.orders (id, price, quantity) VALUES (100001, 999, 2)')).to be_nil
+        expect(error_of(OneSidedDdl::ADD_DISCOUNT)).to eq('ERROR 1060')
+        wait_rejoined(writer)
+      end
+      expect_identical_orders
+      expect(rows(writer, 'SELECT discount, price, quantity FROM ledger.orders WHERE id = 100001')).to eq([%w[NULL 999 2]])
+      expect(wait_warning('DataQuarantined')).to match(/#{writer} .*max_statement_time/)
+    end
+
+    it 'removes nobody if it fails everywhere' do
+      rows(0, 'CREATE OR REPLACE TABLE ledger.parents (id INT PRIMARY KEY, name CHAR(9)); INSERT INTO ledger.parents VALUES (1, "too long")')
+      statements = ['ALTER TABLE ledger.orders ADD UNIQUE (price)', 'ALTER TABLE ledger.orders ADD FOREIGN KEY (price) REFERENCES ledger.parents (id)',
+                    'ALTER TABLE ledger.orders ADD FOREIGN KEY (price) REFERENCES ledger.missing (id)', 'ALTER TABLE ledger.missing ADD c INT',
+                    'DROP TABLE ledger.missing', 'CREATE TABLE ledger.orders (id INT PRIMARY KEY)', 'ALTER TABLE ledger.parents MODIFY name CHAR(2)',
+                    'ALTER TABLE ledger.orders ADD KEY (price), ADD KEY (price), DROP KEY missing',
+                    'ALTER TABLE ledger.orders DROP KEY IF EXISTS missing, ADD KEY (quantity), ADD KEY (quantity), ADD UNIQUE (price)',
+                    'ALTER TABLE ledger.orders MODIFY price BIGINT, ALGORITHM=INSTANT', 'RENAME TABLE ledger.missing TO ledger.other', 'CREATE DATABASE other']
+      servers = lab.members.map { |member| lab.mariadbd(member) }
+      %w[en_US de_DE].product(statements).each do |language, statement|
+        expect(error_of("SET lc_messages = #{language}", statement)).to start_with('ERROR'), statement
+        write(writer, SecureRandom.hex(6))
+        expect(lab.members.reject { |member| synced?(member) }).to eq([]), statement
+      end
+      expect(lab.members.map { |member| lab.mariadbd(member) }).to eq(servers)
+      expect_identical_orders
+    end
+  end
+
+  context 'with three members' do
+    include OneSidedDdl
+    ClusterSpec.with_lab(self, 'vote', ops: ClusterSpec::DEFAULT, properties: properties)
+
+    # Leaves less space than a copy of ledger.large needs, but too much for the member to count as full.
+    def with_little_space(*members)
+      rows(writer, 'CREATE OR REPLACE TABLE ledger.large (id INT PRIMARY KEY, n INT); INSERT INTO ledger.large SELECT seq, 1000000 FROM ledger.seq_1_to_300')
+      # Each member generates the 300 MB, which therefore need no room in the gcache.
+      expect(lab.sql(writer, "ALTER TABLE ledger.large ADD v LONGBLOB AS (REPEAT('x', n)) STORED", limit: 120)).to be_ok
+      lab.members.each { |member| wait("#{member} to have the table") { lab.sql(member, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.large').ok? } }
+      fill = 'fallocate -l $(($(df -m --output=avail /var/vcap/store | tail -1) - 150))M /var/vcap/store/ballast'
+      members.each { |member| expect(lab.exec(member, 'sh', '-c', fill)).to be_ok }
+      yield 'ALTER TABLE ledger.large MODIFY id BIGINT'
+    ensure
+      members.each { |member| lab.exec(member, 'rm', '-f', '/var/vcap/store/ballast') }
+    end
+
+    def expect_identical_large_table
+      expect_identical_orders('SHOW CREATE TABLE ledger.large')
+      rows(0, 'DROP TABLE ledger.large')
+    end
+
+    include_examples 'a vote on DDL', :gate
+
+    it 'never stops the cluster if it is repeated under a global timeout, and keeps only one quarantine' do
+      lab.members.each { |member| lab.exec(member, 'runuser', '-u', 'vcap', '--', 'mkdir', '/var/vcap/store/mariadb/data.quarantined-earlier') }
+      with_writes do |client|
+        3.times do |n|
+          client.wait_for_writes
+          rows(client.served_by, "SET GLOBAL max_statement_time = #{OneSidedDdl::SHORT_TIMEOUT}")
+          expect(error_of("ALTER TABLE ledger.orders ADD c#{n} INT AFTER id, ALGORITHM=COPY")).to be_truthy
+        end
+        client.wait_for_writes
+        last = client.served_by
+        rows(last, 'SET GLOBAL max_statement_time = 0')
+        expect(wsrep(last, 'cluster_size')).to eq('1')
+        wait('status to say why the others wait') { status_text(last).match?(/DDL statement failed here \(error .*?quarantined-earlier is still there/) }
+        (lab.members - [last]).each { |member| delete_quarantine(member) }
+        wait_healthy(limit: 240)
+      end
+      expect_identical_orders
+    end
+
+    { 'alter_algorithm' => ['SET alter_algorithm = INSTANT', 'ALTER TABLE ledger.orders ADD KEY (price)'],
+      'a foreign DEFINER' => ['CREATE DEFINER = other@localhost VIEW ledger.prices AS SELECT price FROM ledger.orders'],
+      'a read-only session' => ['SET SESSION TRANSACTION READ ONLY', "SET PASSWORD = PASSWORD('secret')"],
+      'a role that the client may not grant' => ['GRANT auditor TO client'],
+      'innodb_strict_mode' => ['SET innodb_strict_mode = ON', 'ALTER TABLE ledger.orders KEY_BLOCK_SIZE = 3'] }.each do |cause, statements|
+      it "removes a writer on which it fails because of #{cause}", if: Lab::Series.chosen.name == '10.11' || cause != 'alter_algorithm' do
+        rows(0, 'GRANT CREATE VIEW ON ledger.* TO client; CREATE ROLE IF NOT EXISTS auditor')
+        expect(error_of(*statements)).to be_truthy
+        wait_rejoined(writer)
+        expect_identical_orders('SHOW CREATE TABLE ledger.orders; SHOW TABLES FROM ledger')
+      end
+    end
+
+    it "removes nobody if a dump is loaded as the user guide says" do
+      rows(0, 'GRANT CREATE VIEW ON ledger.* TO client')
+      strip = GuidePage.new('how-to/use/schema-changes.md').blocks('Import a dump').map(&:code).grep(/DEFINER/).first
+      dump = "/*!50001 CREATE ALGORITHM=UNDEFINED */\n/*!50013 DEFINER=`other`@`%` SQL SECURITY DEFINER */\n/*!50001 VIEW ledger.imported AS SELECT 1 */"
+      stripped = lab.exec(0, 'sh', '-ec', "cd /var/vcap/data; cat >shop.sql; #{strip}\ncat shop.sql", stdin: dump)
+      expect(error_of(stripped.out)).to be_nil
+      expect(lab.members.map { |member| value(member, 'SET wsrep_sync_wait = 1; SELECT * FROM ledger.imported') }).to eq(%w[1 1 1])
+    end
+
+    it 'removes a standby that refuses ANALYZE TABLE, which the others run' do
+      error_of('ANALYZE TABLE ledger.orders', instance: standbys.first)
+      wait_rejoined(standbys.first)
+      expect_identical_orders
+    end
+
+    %w[writer standby].each do |role|
+      it "removes the #{role} if its disk has no room for the table, and lets it rejoin once there is room" do
+        member = role == 'writer' ? writer : standbys.first
+        with_little_space(member) do |statement|
+          with_writes { error_of(statement) }
+          wait('status to say why the member waits') { status_text.match?(/DDL statement failed here \(error 1114.*MiB are free/) }
+        end
+        wait_rejoined(member)
+        expect_identical_large_table
+      end
+    end
+
+    # Covers: T4, Q11
+    it 'keeps the data of a writer on which it succeeded while the standbys had no room' do
+      with_little_space(*standbys) do |statement|
+        expect(error_of(statement)).to be_nil
+        wait('status to name the error') { status_text.match?(/vote over a DDL statement \(error 1114.*succeeded here but failed on the others/) }
+      end
+      wait('the next writer') { standbys.include?(served_by('proxy/0')) }
+      expect([wsrep(writer, 'local_state_comment'), quarantines(writer)]).to eq(['Inconsistent', []])
+      expect(ctl(writer, 'rejoin', '--abandon-data', '--confirm-data-loss', writer, limit: 300)).to be_ok
+      wait_healthy(limit: 200)
+      expect_identical_large_table
+    end
+
+    it 'lets a member join if it fails everywhere while that member is down or receives an IST' do
+      joiner = standbys.first
+      lab.stop(joiner)
+      expect(error_of('ALTER TABLE ledger.orders ADD UNIQUE (price)')).to eq('ERROR 1062')
+      lab.close_port(joiner, 4568)
+      lab.start(joiner, await: false)
+      wait('the IST to be requested') { wsrep(joiner, 'local_state') == '1' }
+      expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146')
+      lab.heal
+      wait_healthy(limit: 240)
+      expect_identical_orders
+      RSpec.configuration.reporter.message("    quarantines after the IST: #{quarantines(joiner).size}")
+    end
+
+    it 'lets a member join if it fails everywhere, and then on the writer alone, during an SST' do
+      joiner, donor = standbys
+      lab.stop(joiner)
+      lab.exec(joiner, 'rm', '-rf', data_path(joiner))
+      with_writes do
+        with_program_held([donor], 'mariadb-backup') do |held|
+          lab.start(joiner, await: false)
+          wait('the SST to begin') { held.call.any? }
+          expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146')
+          time_out
+        end
+        wait_healthy(limit: 300)
+      end
+      expect_identical_orders
+      RSpec.configuration.reporter.message("    quarantines after the SST: #{lab.members.to_h { |member| [member, quarantines(member).size] }}")
+    end
+
+    # Galera leaves a statement that failed everywhere out of an IST, even if it had an effect.
+    it 'reports a member that was down while a statement failed halfway' do
+      rows(0, 'CREATE TABLE ledger.leftover (id INT PRIMARY KEY)')
+      lab.stop(standbys.first)
+      expect(error_of('DROP TABLE ledger.leftover, ledger.missing')).to eq('ERROR 1051')
+      lab.start(standbys.first)
+      wait('status to name the table') { status_text.match?(/MembersDiffer.*ledger\.leftover|ledger\.leftover.*MembersDiffer/) }
+      rows(0, 'DROP TABLE IF EXISTS ledger.leftover')
+      wait_no_differences
+    end
+  end
+
+  context 'with two members and an arbitrator' do
+    include OneSidedDdl
+    ClusterSpec.with_lab(self, 'votearb', ops: Lab::OpsFiles.default('arbitrator'), properties: properties)
+    include_examples 'a vote on DDL'
+  end
+
+  context 'with MariaDB 11.8', :mariadb_11_8 do
+    include OneSidedDdl
+    ClusterSpec.with_lab(self, 'vote118', series: '11.8', ops: ClusterSpec::DEFAULT, properties: properties)
+    include_examples 'a vote on DDL'
+  end
+end

@@ -1,0 +1,111 @@
+//! Finds out whether a server lost an inconsistency vote because a DDL statement failed on it.
+//!
+//! The evidence is the server's `wsrep_status_file`, a JSON document with its last four errors. Unlike in the error log,
+//! each message is one string, so a client cannot forge the start of a message (`wsrep-lib/src/reporter.cpp`).
+
+use serde::Deserialize;
+
+use crate::position::Position;
+
+/// Start of the message for a write set that failed here (`handle_apply_error` in `galera/src/replicator_smm.cpp`).
+const FAILED_HERE: &str = "WSREP: Inconsistency detected: ";
+/// Starts of the messages for a write set that succeeded here (`process_vote`).
+const SUCCEEDED_HERE: [&str; 3] = ["WSREP: Vote 0 (success)", "WSREP: Got negative vote", "WSREP: Failed to vote"];
+/// Start of the message for a GRA file that could not be created (`sql/wsrep_binlog.cc`).
+const GRA_FILE_ERROR: &str = "WSREP: Failed to open file";
+const APPLIER_ERROR: &str = "Slave SQL: ";
+const APPLIER_STATEMENT_ERROR: &str = "Slave SQL: Error '";
+
+#[derive(Deserialize)]
+struct StatusFile {
+    errors: Vec<Message>,
+}
+
+#[derive(Deserialize)]
+struct Message {
+    msg: String,
+}
+
+/// Returns the seqno in the name of a `GRA_THREAD_SEQNO_v2.log` file, in which an applier saves a write set that failed.
+pub fn parse_gra_file_name(name: &str) -> Option<u64> {
+    name.strip_prefix("GRA_")?.strip_suffix("_v2.log")?.split_once('_')?.1.parse().ok()
+}
+
+/// Returns the position of the DDL statement over which the server left the cluster, if that statement failed here.
+/// Returns `None` after any other vote, and if the evidence is incomplete. `failed_seqnos` are those of the server's own
+/// [GRA files](parse_gra_file_name).
+pub fn find_failed_ddl(status_file: &str, failed_seqnos: &[u64]) -> Option<Position> {
+    let errors = serde_json::from_str::<StatusFile>(status_file).ok()?.errors;
+    let messages = || errors.iter().map(|error| error.msg.as_str());
+    if messages().any(|message| SUCCEEDED_HERE.iter().any(|start| message.starts_with(start))) {
+        return None;
+    }
+    let (index, reason) = messages().enumerate().find_map(|(at, text)| Some((at, text.strip_prefix(FAILED_HERE)?)))?;
+    // A joiner does not vote, so any failure during an IST removes it.
+    let prefixes = ["Inconsistent by consensus on ", "Failed on preordered "];
+    let rest = prefixes.iter().find_map(|prefix| reason.strip_prefix(prefix))?;
+    let position: Position = rest.split_whitespace().next()?.trim_end_matches(':').parse().ok()?;
+    let is_ddl = match messages().take(index).rfind(|message| message.starts_with(APPLIER_ERROR)) {
+        Some(message) => message.starts_with(APPLIER_STATEMENT_ERROR),
+        // No applier has failed, so the statement was a client's. Only DDL is replicated before it runs.
+        None => !failed_seqnos.contains(&position.seqno()) && !messages().any(|it| it.starts_with(GRA_FILE_ERROR)),
+    };
+    is_ddl.then_some(position)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+    use crate::table_test::check_all_rows;
+
+    const AT: &str = "289e555f-05ab-11f2-83a5-b2b776316c0a:45";
+
+    fn status_file(errors: &[&str]) -> String {
+        json!({ "errors": errors.iter().map(|msg| json!({ "timestamp": 1.0, "msg": msg })).collect::<Vec<_>>() })
+            .to_string()
+    }
+
+    #[test]
+    fn only_a_statement_that_failed_here_counts() {
+        let lost = &format!("{FAILED_HERE}Inconsistent by consensus on {AT}\n\t at replicator_smm.cpp:1345");
+        let in_ist = &format!("{FAILED_HERE}Failed on preordered {AT}: inconsistency.\n\t at replicator_smm.cpp:1345");
+        let succeeded = &format!("WSREP: Vote 0 (success) on {AT} is inconsistent with group. Leaving cluster.");
+        let ddl = "Slave SQL: Error 'Table 'n' already exists' on query. Default database: ''. Query: 'CREATE TABLE n'";
+        let row = "Slave SQL: Could not execute Write_rows_v1 event on table x.t; Duplicate entry '1'";
+        let forged = &format!("{ddl}\n{lost}");
+        let rows: [(&[&str], &[u64], _, _); 11] = [
+            (&[lost], &[], true, "on the writer"),
+            (&[ddl, lost], &[45], true, "on a standby"),
+            (&[ddl, in_ist], &[45], true, "during an IST"),
+            (&[ddl, row, lost], &[45], false, "rows, after earlier DDL"),
+            (&[row, lost], &[], false, "rows, on a full disk"),
+            (&[lost], &[45], false, "an applier failed without a message"),
+            (&["InnoDB: a", "InnoDB: b", "InnoDB: c", lost], &[], true, "on a writer with earlier errors"),
+            (&[GRA_FILE_ERROR, "InnoDB: b", "InnoDB: c", lost], &[], false, "an applier left no trace"),
+            (&[succeeded], &[], false, "the statement succeeded here"),
+            (&[lost, succeeded], &[], false, "both"),
+            (&[forged], &[], false, "a client's text"),
+        ];
+        check_all_rows(rows, |(errors, failed_seqnos, is_found, case)| {
+            let expected = is_found.then(|| AT.parse().unwrap());
+            assert_eq!(find_failed_ddl(&status_file(errors), failed_seqnos), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn gra_file_name_has_the_seqno() {
+        let names = ["GRA_1_12_v2.log", "GRA_database", "tc.log"];
+        assert_eq!(names.map(parse_gra_file_name), [Some(12), None, None]);
+    }
+
+    proptest! {
+        #[test]
+        fn client_text_is_never_evidence(before in ".*", after in ".*") {
+            let message = format!("{APPLIER_STATEMENT_ERROR}{before}{FAILED_HERE}Inconsistent by consensus on {AT} {after}");
+            prop_assert_eq!(find_failed_ddl(&status_file(&[&message, &message]), &[]), None);
+        }
+    }
+}

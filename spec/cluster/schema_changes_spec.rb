@@ -56,9 +56,9 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     end
     rows(0, guide('Undo a mistaken DELETE', page: 'how-to/back-up/one-table.md').join)
 
-    rows(2, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7')
+    rows(2, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7; ALTER TABLE shop.orders ADD shifted INT FIRST')
     rows(0, 'CREATE TABLE shop.orders_new (id INT PRIMARY KEY)')
-    rows(0, guide('Fix a single table without an SST', page: 'how-to/operate/repair-a-member.md').join)
+    rows(0, guide('Rebuild one table', page: 'how-to/operate/repair-a-member.md').join)
 
     expect_identical_members
     counts = %w[keyed_log log visits_a visits_b visits_c orders].map { |table| "(SELECT COUNT(*) FROM shop.#{table})" }
@@ -70,7 +70,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
             'CREATE VIEW large AS SELECT * FROM items WHERE n > 9; CREATE FUNCTION one() RETURNS INT DETERMINISTIC RETURN 1; ' \
             'CREATE TRIGGER twice BEFORE INSERT ON items FOR EACH ROW SET NEW.n = 2 * NEW.n; ' \
             'CREATE EVENT clean ON SCHEDULE EVERY 1 DAY DO DELETE FROM items WHERE n < 0')
-    dump, engines, load, compare = guide('Import a dump', language: 'sh')
+    dump, engines, strip_definers, load, compare = guide('Import a dump', language: 'sh')
     shell = lambda do |command|
       path = '/var/vcap/packages/mariadb-galera/bin:/var/vcap/packages/mariadb/bin'
       lab.exec(0, 'bash', '-c', "cd /var/vcap/data; PATH=#{path}:$PATH; export MYSQL_UNIX_PORT=/var/vcap/sys/run/mariadb/mysqld.sock; #{command}", limit: 180)
@@ -78,6 +78,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     expect(shell.(dump.sub('mariadb-dump', 'mariadb-dump --no-defaults'))).to be_ok
     rows(0, 'DROP DATABASE shop')
     expect(shell.(engines).text).to be_empty
+    expect(shell.("#{strip_definers}! grep DEFINER= shop.sql")).to be_ok
     expect(shell.(load)).to be_ok
     expect_identical_members
     expect(shell.(compare)).to be_ok

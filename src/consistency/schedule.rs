@@ -18,7 +18,7 @@ use host::state::state_file::StateFile;
 use host::{clock, log};
 use protocol::compatibility::FileFormat;
 use protocol::maintenance::ClusterMaintenance;
-use protocol::types::consistency::DataCheckSummary;
+use protocol::types::consistency::{DataCheckSummary, DifferenceKind};
 use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::server_process::{ProcessId, ServerProcess};
 use serde::Serialize;
@@ -86,6 +86,8 @@ struct ScheduleInputs {
     member_count: usize,
     in_maintenance: bool,
     suspect_tables: Vec<TableName>,
+    /// When the rows of a table last became suspect because its definitions had differed.
+    newest_suspicion: Option<Timestamp>,
 }
 
 #[derive(Debug)]
@@ -137,7 +139,9 @@ fn choose_check(instance: &str, inputs: &ScheduleInputs, state: &ScheduleState) 
     let is_recheck_due = state.last_recheck.as_ref().is_none_or(|last| {
         let has_member_joined = inputs.synced_members.iter().any(|member| !last.synced_members.contains(member));
         let pause = last.duration_ms.saturating_mul(RECHECK_PAUSE_FACTOR).max(MIN_RECHECK_INTERVAL_MS);
-        has_member_joined || inputs.now.millis_since(last.finished_at) >= pause
+        let started_at = Timestamp(last.finished_at.0.saturating_sub(last.duration_ms));
+        let has_new_suspicion = inputs.newest_suspicion.is_some_and(|at| at > started_at && at <= inputs.now);
+        has_member_joined || has_new_suspicion || inputs.now.millis_since(last.finished_at) >= pause
     });
     (is_recheck_due && !inputs.suspect_tables.is_empty()).then_some(DueCheck::Recheck)
 }
@@ -219,6 +223,7 @@ impl Scheduler {
         suspect_tables.extend(self.altered.due(now));
         suspect_tables.sort();
         suspect_tables.dedup();
+        let suspicions = known.differences.iter().filter(|it| it.kind == DifferenceKind::SuspectRows);
         let synced_members = observations
             .iter()
             .filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary() && wsrep.is_synced()))
@@ -233,6 +238,7 @@ impl Scheduler {
                 .active_scopes()
                 .is_empty(),
             suspect_tables,
+            newest_suspicion: suspicions.map(|difference| difference.detected_at).max(),
         }
     }
 
@@ -336,6 +342,7 @@ mod tests {
             member_count: 3,
             in_maintenance: false,
             suspect_tables: vec![TableName { database: "shop".into(), table: "orders".into() }],
+            newest_suspicion: None,
         }
     }
 

@@ -62,7 +62,7 @@ fn is_same_difference(one: &Difference, other: &Difference) -> bool {
 pub fn describe_difference(difference: &Difference) -> String {
     let kind = match difference.kind {
         DifferenceKind::Definition => "definition",
-        DifferenceKind::Rows => "rows",
+        DifferenceKind::Rows | DifferenceKind::SuspectRows => "rows",
     };
     let groups: Vec<String> = difference.groups.iter().map(|group| format_names(group)).collect();
     let text = format!("{kind} of {} ({}): {}", difference.object, difference.detail, groups.join(" | "));

@@ -63,8 +63,8 @@ fn write_health_metrics(writer: &mut MetricsWriter, health: &MemberHealth) {
 }
 
 fn write_consistency_metrics(writer: &mut MetricsWriter, record: &ConsistencyRecord) {
-    for (label, kind) in [("definition", DifferenceKind::Definition), ("rows", DifferenceKind::Rows)] {
-        let count = record.differences.iter().filter(|difference| difference.kind == kind).count();
+    let definitions = record.differences.iter().filter(|it| it.kind == DifferenceKind::Definition).count();
+    for (label, count) in [("definition", definitions), ("rows", record.differences.len() - definitions)] {
         writer.write_labeled(catalog::DIFFERENCES, &[label], count as f64);
     }
     let check = record.last_data_check.as_ref();

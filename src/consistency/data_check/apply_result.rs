@@ -6,13 +6,13 @@ use protocol::types::consistency::{ConsistencyRecord, Difference, DifferenceKind
 use super::TableName;
 use super::api::{ResultBody, TableComparison};
 
-/// Returns the tables whose rows are known to differ.
+/// Returns the tables whose rows differ or are suspect.
 pub fn tables_with_differences(record: &ConsistencyRecord) -> Vec<TableName> {
     record.differences.iter().filter_map(table_with_differing_rows).collect()
 }
 
 pub(super) fn table_with_differing_rows(difference: &Difference) -> Option<TableName> {
-    TableName::from_object(&difference.object).filter(|_| difference.kind == DifferenceKind::Rows)
+    TableName::from_object(&difference.object).filter(|_| difference.kind != DifferenceKind::Definition)
 }
 
 /// Applies a data check's table comparison and summary to the member's record. `members` are the names of the
@@ -26,7 +26,7 @@ pub fn apply_result(record: &mut ConsistencyRecord, result: ResultBody, members:
 
 fn apply_comparison(differences: &mut Vec<Difference>, new: TableComparison, members: &[String], now: Timestamp) {
     let object = new.table.to_object();
-    let is_same_table = |old: &Difference| old.kind == DifferenceKind::Rows && old.object == object;
+    let is_same_table = |old: &Difference| old.kind != DifferenceKind::Definition && old.object == object;
     let old = differences.iter().find(|old| is_same_table(old));
     let compared = new.groups.concat();
     // A comparison without one of the old difference's members says nothing about that member.

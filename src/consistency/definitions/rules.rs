@@ -6,6 +6,8 @@ use galera::timestamp::Timestamp;
 use protocol::types::consistency::{Difference, DifferenceKind};
 use serde::{Deserialize, Serialize};
 
+use crate::data_check::TableName;
+
 /// One member's version of an object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectVersion {
@@ -63,7 +65,8 @@ pub fn find_suspects(known: &[Difference], members: &ObjectsByMember) -> Vec<Str
 /// Adds, revises or clears the difference of each suspect that did not change during three rounds of causal reads.
 ///
 /// An object with the same stamp in the first and third round was not touched by replicated DDL in between, so every
-/// member must have had the same definition in the second round.
+/// member must have had the same definition in the second round. The rows of a table whose definitions have become equal
+/// stay suspect until a data check compares them.
 pub fn apply_rounds(known: &mut Vec<Difference>, suspects: &[String], rounds: &[ObjectsByMember; 3], now: Timestamp) {
     let [members, later @ ..] = rounds;
     for object in suspects {
@@ -76,7 +79,15 @@ pub fn apply_rounds(known: &mut Vec<Difference>, suspects: &[String], rounds: &[
         }
         let Some(groups) = group_members(object, members) else { continue };
         let detected_at = previous.map_or(now, |difference| difference.detected_at);
+        let previous_groups = previous.map(|difference| difference.groups.clone());
         known.retain(|difference| !is_definition_of(difference, object));
+        let is_table = TableName::from_object(object).is_some() && members.values().all(|it| it.contains_key(object));
+        let has_row_difference = known.iter().any(|difference| difference.object == *object);
+        if let Some(groups) = previous_groups.filter(|_| groups.len() == 1 && is_table && !has_row_difference) {
+            let (kind, object) = (DifferenceKind::SuspectRows, object.clone());
+            let detail = "not compared since its definitions differed".to_owned();
+            known.push(Difference { kind, object, detail, groups, detected_at: now });
+        }
         if groups.len() > 1 {
             let lacking = members.iter().filter(|(_, objects)| !objects.contains_key(object));
             let lacking: Vec<&str> = lacking.map(|(name, _)| name.as_str()).collect();
@@ -138,6 +149,25 @@ mod tests {
             let mut known = Vec::new();
             compare(&mut known, before, [0; 3]);
             assert_eq!(compare(&mut known, digests, stamps), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn rows_stay_suspect_after_the_definitions_of_a_table_have_differed() {
+        let rows = [
+            ("table shop.t", "aaa", Some(DifferenceKind::SuspectRows)),
+            ("table shop.t", "---", None),
+            ("view shop.t", "aaa", None),
+        ];
+        for (object, digests, expected) in rows {
+            let mut known = Vec::new();
+            for digests in ["abb", digests, digests] {
+                let rename = |objects: Objects| objects.into_values().map(|it| (object.to_owned(), it)).collect();
+                let round: ObjectsByMember = members(digests, 0).into_iter().map(|(m, it)| (m, rename(it))).collect();
+                let suspects = find_suspects(&known, &round);
+                apply_rounds(&mut known, &suspects, &[round.clone(), round.clone(), round], Timestamp(0));
+            }
+            assert_eq!(Vec::from_iter(known.iter().map(|it| it.kind)), Vec::from_iter(expected), "{object} {digests}");
         }
     }
 

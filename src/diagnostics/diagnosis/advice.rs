@@ -712,8 +712,15 @@ pub(super) fn default_advice(finding: &ClusterFinding) -> OperatorAdvice {
         ),
         F::MembersDiffer(_) => (
             Nothing,
-            run("list all differences, then choose only one of the repairs below", "galera-ctl check-data"),
-            never("Do not repair before you know which member has the correct data"),
+            run(
+                "list all differences. Rebuild a few tables with SQL, as the runbook shows, or choose only one of the \
+                 repairs below",
+                "galera-ctl check-data",
+            ),
+            never(
+                "Do not repair before you know which member is correct. The writer at the time of the change usually \
+                 has what the application saw, but the writer may have changed since",
+            ),
         ),
         F::SplitBrain(_) => (
             Standard("no member joins either side"),

@@ -1,9 +1,11 @@
 //! Diagnoses members whose definitions, rows or accounts differ, and advises on the repair.
 //!
-//! The majority does not necessarily have the correct data, so the advice offers a repair from each side. The exception
+//! The member that was the writer when the difference arose usually has the correct data, and may be the minority. Its
+//! name is not recorded, so the advice offers a repair from each side, the current writer's first. The exception
 //! is a side without the administrator account, which is never correct.
 
 use protocol::rules::switchover::current_writer;
+use protocol::types::consistency::DifferenceKind;
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAction};
 use super::cluster_finding::ClusterFinding;
@@ -51,6 +53,9 @@ pub(super) fn check_members_differ(snapshot: &ClusterSnapshot) -> Option<Cluster
             vec![OperatorStep::Standard(text, Some("galera-ctl runbook UnsafeTables"))],
             ProhibitedAction::Standard(caution),
         )
+    } else if has_only(snapshot, DifferenceKind::SuspectRows) {
+        let text = "the members compare those rows within minutes. To do it now, run";
+        (vec![OperatorStep::Standard(text, Some("galera-ctl check-data"))], defaults.prohibition)
     } else {
         let repairs = recreate_step(snapshot).into_iter().chain(repair_steps(snapshot, writer.as_ref()));
         (defaults.steps.iter().cloned().chain(repairs).collect(), defaults.prohibition)
@@ -71,6 +76,10 @@ fn has_unreplicated_rows(snapshot: &ClusterSnapshot) -> bool {
     objects.any(|object| listed.iter().any(|difference| difference.object == object))
 }
 
+fn has_only(snapshot: &ClusterSnapshot, kind: DifferenceKind) -> bool {
+    ReportedDifferences::from_peers(snapshot.peers).listed.iter().all(|difference| difference.kind == kind)
+}
+
 fn recreate_step(snapshot: &ClusterSnapshot) -> Option<OperatorStep> {
     let reported = ReportedDifferences::from_peers(snapshot.peers);
     let holds_rows = |object: &str| object.starts_with("table ") || object.starts_with("database ");
@@ -82,7 +91,8 @@ fn recreate_step(snapshot: &ClusterSnapshot) -> Option<OperatorStep> {
 /// not the writer if the side has another member, because an SST slows its donor. The writer is replaced last, so that
 /// its clients move once, and to a repaired member.
 fn repair_steps(snapshot: &ClusterSnapshot, writer: Option<&String>) -> Vec<OperatorStep> {
-    let sides = ReportedDifferences::from_peers(snapshot.peers).sides();
+    let mut sides = ReportedDifferences::from_peers(snapshot.peers).sides();
+    sides.sort_by_key(|side| !writer.is_some_and(|writer| side.contains(writer)));
     let keep = |side: &Vec<String>| {
         let source = side.iter().min_by_key(|member| Some(*member) == writer)?.clone();
         let mut replaced: Vec<_> = sides.iter().flatten().filter(|member| !side.contains(member)).cloned().collect();

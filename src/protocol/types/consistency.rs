@@ -73,6 +73,9 @@ pub enum DifferenceKind {
     Definition,
     /// A table's rows differ between members.
     Rows,
+    /// A table's definitions have differed and are equal again, but its rows have not been compared since. Rows that
+    /// were written meanwhile may have landed in the wrong columns. The groups are those of the definitions.
+    SuspectRows,
 }
 
 /// The time and result of a finished data check.
@@ -98,8 +101,10 @@ impl Difference {
     }
 
     /// Returns whether `member` was compared and is not in a majority. Without a majority, that applies to all.
+    /// Suspect rows have not been compared.
     pub fn is_outside_majority(&self, member: &str) -> bool {
         let contains = |group: &[String]| group.iter().any(|name| name == member);
-        self.groups.iter().any(|group| contains(group)) && !self.majority().is_some_and(contains)
+        let is_compared = self.kind != DifferenceKind::SuspectRows && self.groups.iter().any(|group| contains(group));
+        is_compared && !self.majority().is_some_and(contains)
     }
 }

@@ -27,9 +27,16 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     end
   end
 
+  it 'delays the successor of a lost writer by the network profile, unless reads are strict' do
+    delay = ->(properties) { JSON.parse(render('mariadb', 'config/member.yml', properties: properties)).dig('timeouts', 'lost_writer') }
+    expect([{}, { 'network_profile' => 'wan' }, { 'strict_reads' => true }].map(&delay)).to eq(['750ms', '3s', nil])
+    expect(provider('strict_reads' => true)).to include('repl.causal_read_timeout' => 'PT10S')
+  end
+
   describe 'each property' do
     {
       'port' => [13_306, 'port' => '13306', 'wsrep_node_incoming_address' => '10.0.0.5:13306'],
+      'strict_reads' => [true, 'wsrep_sync_wait' => '7'],
       'cluster_name' => ['big', 'wsrep_cluster_name' => 'big'],
       'applier_threads' => [16, 'wsrep_slave_threads' => '16'],
       'innodb_buffer_pool_size' => ['48G', 'innodb_buffer_pool_size' => '48G'],

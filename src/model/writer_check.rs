@@ -159,6 +159,8 @@ impl WriterModel {
             in_maintenance: false,
             // Any member may claim first.
             vacant_for: Duration::MAX,
+            lost_writer_delay: Duration::ZERO,
+            is_lost_holder_closed: false,
         });
         let action = if matches!(action, WriterAction::HandOver { .. }) { WriterAction::Close } else { action };
         Some(if action.steps().is_empty() { Agent::Idle } else { Agent::Running { action, next_step: 0 } })

@@ -1,11 +1,14 @@
 //! The thread that opens and closes the local server. [`protocol::rules::writer`] decides, and explains why at most one
 //! member is open.
 
+mod lost_holder;
+mod quorum_watch;
 pub(crate) mod requests;
 pub(crate) mod server_gate;
 mod session_grace;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
@@ -26,6 +29,7 @@ use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus
 use serde_json::json;
 use tokio::sync::watch;
 
+use self::lost_holder::LostHolder;
 use self::requests::WriterRequests;
 use self::server_gate::ServerGate;
 use self::session_grace::{GraceState, SessionGrace};
@@ -89,6 +93,8 @@ pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::i
         publish: channels.publish,
         status: WriterStatus { member: config.instance.clone(), phase, ..WriterStatus::default() },
         marker,
+        has_lost_quorum: quorum_watch::spawn(agent)?,
+        lost_holder: None,
         peer_histories: None,
         grace: None,
         vacant_since: None,
@@ -106,6 +112,8 @@ struct WriterElection {
     publish: watch::Sender<Option<WriterStatus>>,
     status: WriterStatus,
     marker: ServerMarker,
+    has_lost_quorum: Arc<AtomicBool>,
+    lost_holder: Option<LostHolder>,
     /// The epoch histories that the peers reported when this member entered the primary component.
     peer_histories: Option<Vec<EpochHistory>>,
     /// The grace period of the handover in progress.
@@ -173,9 +181,10 @@ impl WriterElection {
     }
 
     fn poll_server(&mut self, gate: &mut ServerGate) -> Result<()> {
-        // A removed server may be too blocked to apply its loss of quorum.
-        let is_removed = self.agent.stall.borrow().is_removed();
-        let (is_server_open, view) = (gate.is_open()?, if is_removed { None } else { gate.read_view()? });
+        // The server may be too blocked to apply its loss of quorum.
+        let is_outside = self.agent.stall.borrow().is_removed() || self.has_lost_quorum.load(Ordering::Relaxed);
+        let (is_server_open, view) = (gate.is_open()?, if is_outside { None } else { gate.read_view()? });
+        let is_lost_holder_closed = self.watch_lost_holder(view.as_ref())?;
         let (agent, has_marker) = (Arc::clone(&self.agent), self.marker.is_set());
         let (health, request) = (agent.health(), agent.writer.requests.drain_request());
         self.set_view(view.as_ref());
@@ -196,6 +205,8 @@ impl WriterElection {
             requested_successor: own_successor.as_deref(),
             in_maintenance: handover_reason.is_some() && agent.is_in_maintenance(),
             vacant_for: Duration::ZERO,
+            lost_writer_delay: agent.member_config.timeouts.lost_writer.unwrap_or_default(),
+            is_lost_holder_closed,
         };
         if is_vacant(&facts) && self.vacant_since.is_none() {
             self.polls_fast_until = Instant::now() + FAST_POLL_PERIOD;
@@ -228,6 +239,15 @@ impl WriterElection {
             WriterAction::Claim { .. } => String::new(),
         };
         action.steps().iter().try_for_each(|step| self.run_step(*step, gate, view.as_ref(), &closing_reason))
+    }
+
+    /// Returns whether the view has lost its holder, and that server is known to have closed.
+    fn watch_lost_holder(&mut self, view: Option<&WriterView>) -> Result<bool> {
+        let node = view.and_then(WriterView::lost_holder);
+        if self.lost_holder.as_ref().map(|holder| &holder.node) != node {
+            self.lost_holder = node.map(|node| LostHolder::watch(self.config(), &self.client, node)).transpose()?;
+        }
+        Ok(self.lost_holder.as_ref().is_some_and(LostHolder::is_closed))
     }
 
     fn stay_open(&self, gate: &mut ServerGate) -> Result<()> {

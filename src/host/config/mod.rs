@@ -329,6 +329,9 @@ pub struct MemberTimeouts {
     /// Time without progress after which a member that blocks the cluster leaves it; `None` if it never does.
     #[serde(default, deserialize_with = "deserialize_some_duration")]
     pub stalled_member: Option<Duration>,
+    /// Time after a writer's loss of the view in which it may still answer reads; `None` if no answer can be stale.
+    #[serde(default, deserialize_with = "deserialize_some_duration")]
+    pub lost_writer: Option<Duration>,
 }
 
 impl Config for MemberConfig {

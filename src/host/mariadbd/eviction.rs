@@ -74,6 +74,11 @@ pub fn prepare_eviction(config: &MemberConfig, crashed_view: &SavedView) -> Resu
     probe_membership(config)
 }
 
+/// Returns whether a peer has reported the crash of the server with this gcomm UUID.
+pub fn is_crash_recorded(config: &MemberConfig, gcomm_uuid: Uuid) -> Result<bool> {
+    Ok(recorded_crashes(config)?.contains(&gcomm_uuid))
+}
+
 /// Evicts the server that saved `crashed_view`. Fails if the view has changed since.
 pub fn evict(config: &MemberConfig, crashed_view: &SavedView) -> Result<()> {
     ensure!(recorded_crashes(config)?.contains(&crashed_view.my_uuid), "the eviction was not prepared");

@@ -42,6 +42,12 @@ impl WriterView {
         Some(&record.holder.name)
     }
 
+    /// Returns the server that made the last claim, if its member has no server in the view. It may still be running.
+    pub fn lost_holder(&self) -> Option<&ViewNode> {
+        let holder = &self.record.as_ref()?.holder;
+        self.nodes.iter().all(|node| node.name != holder.name).then_some(holder)
+    }
+
     /// Returns the server of the member called `name`, if the view has exactly one.
     pub fn node(&self, name: &str) -> Option<&ViewNode> {
         let mut named = self.nodes.iter().filter(|node| node.name == name);

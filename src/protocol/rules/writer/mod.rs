@@ -11,7 +11,8 @@
 //! 3. A server that loses quorum waits for its marker to be removed before it processes the next view, and is killed
 //!    if the marker stays. The mariadb job's `bin/on-view-change` does this, so it does not depend on the agent.
 //!
-//! No step depends on a clock. Delays only decide which member claims first.
+//! No step depends on a clock. Only reads do: a partitioned writer cannot commit, but answers until it notices, so its
+//! successor first waits for [`WriterFacts::lost_writer_delay`]. The other delays decide which member claims first.
 
 #[cfg(test)]
 mod tests;
@@ -57,6 +58,10 @@ pub struct WriterFacts<'a> {
     pub in_maintenance: bool,
     /// Time for which [`is_vacant`] has been true.
     pub vacant_for: Duration,
+    /// Time for which a holder that has left the view may still answer reads.
+    pub lost_writer_delay: Duration,
+    /// Whether the server of a holder that has left the view is known to have closed or exited.
+    pub is_lost_holder_closed: bool,
 }
 
 /// What an agent does next.
@@ -175,7 +180,9 @@ fn claim_delay(facts: &WriterFacts, view: &WriterView) -> Option<Duration> {
     let rank = |name: &str, candidacy| (Some(name) != successor, candidacy, Some(name) != last_holder, name.to_owned());
     let own_rank = rank(facts.me, facts.candidacy?);
     let is_better = |peer: &&WriterStatus| peer.candidacy.is_some_and(|c| rank(&peer.member, c) < own_rank);
-    Some(peers_in_view(facts, view).filter(is_better).map(|_| CLAIM_DELAY_PER_RANK).sum())
+    let rank_delay: Duration = peers_in_view(facts, view).filter(is_better).map(|_| CLAIM_DELAY_PER_RANK).sum();
+    let may_holder_answer = view.lost_holder().is_some() && !facts.is_lost_holder_closed;
+    Some(rank_delay + if may_holder_answer { facts.lost_writer_delay } else { Duration::ZERO })
 }
 
 fn peers_in_view<'a>(facts: &WriterFacts<'a>, view: &WriterView) -> impl Iterator<Item = &'a WriterStatus> {

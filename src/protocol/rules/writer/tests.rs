@@ -40,6 +40,8 @@ fn standby<'a>(view: &'a WriterView, peers: &'a [WriterStatus]) -> WriterFacts<'
         requested_successor: None,
         in_maintenance: false,
         vacant_for: Duration::ZERO,
+        lost_writer_delay: Duration::ZERO,
+        is_lost_holder_closed: false,
     }
 }
 
@@ -66,6 +68,25 @@ fn role_is_claimed_only_from_a_holder_that_is_closed_or_gone() {
     ];
     check_all_rows(rows, |(view, peers, expected, case)| {
         let facts = WriterFacts { vacant_for: Duration::from_secs(60), ..standby(&view, &peers) };
+        assert_eq!(decide_writer_action(&facts), expected, "{case}");
+    });
+}
+
+#[test]
+fn claim_waits_only_for_a_lost_holder_that_may_still_answer() {
+    let mut restarted = view(0, &[0, 1]);
+    restarted.nodes[0].uuid = "another".into();
+    let rows = [
+        (view(0, &[1, 2]), vec![], false, 499, StayClosed, "a partition"),
+        (view(0, &[1, 2]), vec![], false, 500, CLAIM, "the delay has passed"),
+        (view(0, &[1, 2]), vec![], true, 0, CLAIM, "a crash"),
+        (view(0, &[0, 1]), vec![closed(0)], false, 0, CLAIM, "a switchover"),
+        (restarted, vec![], false, 0, CLAIM, "a restart"),
+    ];
+    check_all_rows(rows, |(view, peers, is_lost_holder_closed, millis, expected, case)| {
+        let peers: Vec<_> = peers.into_iter().map(|peer| WriterStatus { candidacy: None, ..peer }).collect();
+        let (vacant_for, lost_writer_delay) = (Duration::from_millis(millis), Duration::from_millis(500));
+        let facts = WriterFacts { vacant_for, lost_writer_delay, is_lost_holder_closed, ..standby(&view, &peers) };
         assert_eq!(decide_writer_action(&facts), expected, "{case}");
     });
 }

@@ -1,0 +1,44 @@
+//! Notices that the writer has lost quorum while its appliers are blocked.
+//!
+//! The server rejects queries only once it has applied the new view, which waits behind any DDL statement or lock.
+//! `wsrep_cluster_weight` comes from the group layer, and is 0 at once. Reading it can hang with the disk, so the writer
+//! thread does not do it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use host::sql;
+use mysql::Conn;
+
+use super::POLL_INTERVAL;
+use crate::state::AgentState;
+
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Starts a thread, and returns a flag that is true while the server is open without quorum.
+pub(super) fn spawn(agent: &Arc<AgentState>) -> std::io::Result<Arc<AtomicBool>> {
+    let (agent, has_lost_quorum) = (Arc::clone(agent), Arc::new(AtomicBool::new(false)));
+    let shared = Arc::clone(&has_lost_quorum);
+    std::thread::Builder::new().name("quorum-watch".into()).spawn(move || {
+        let mut connection = None;
+        loop {
+            // The health check covers a server that does not answer.
+            let is_lost = agent.writer.may_be_open() && matches!(has_no_weight(&agent, &mut connection), Ok(true));
+            if !shared.swap(is_lost, Ordering::Relaxed) && is_lost {
+                agent.writer.expect_change();
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    })?;
+    Ok(has_lost_quorum)
+}
+
+fn has_no_weight(agent: &AgentState, kept: &mut Option<Conn>) -> mysql::Result<bool> {
+    let server = &agent.member_config.mariadb;
+    let connect = || sql::connect_long_lived(&server.socket, &server.admin_user, STATEMENT_TIMEOUT);
+    let mut connection = kept.take().map_or_else(connect, Ok)?;
+    let rows = sql::query_name_value_pairs(&mut connection, "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_weight'")?;
+    *kept = Some(connection);
+    Ok(rows.iter().any(|(_, weight)| weight == "0"))
+}

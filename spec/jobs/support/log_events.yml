@@ -135,6 +135,7 @@ Agent:
   stall.ended: A removed member can apply writes again, and reconnects.
   stall.removed: This member left the cluster because it blocked writes.
   stall.server_killed: The agent killed a blocked `mariadbd` that could not be cut off, or that stayed blocked afterwards.
+  stall.sessions_ended: A lock on this standby has stopped all writes, so the agent ends the application sessions.
   stall.step_failed: The agent could not measure, unblock or reconnect the server.
   writer.resumed: The writer accepts application writes again.
   writer.suspended: The writer refuses application writes, because a member with a full disk cannot leave.

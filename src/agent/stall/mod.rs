@@ -89,7 +89,12 @@ impl StallWatchdog {
         match command.zip(self.publish_stall()) {
             None => Ok(()),
             Some((StallCommand::CheckRemoval, stall)) => self.leave_if_allowed(&sample, &stall),
-            Some((StallCommand::RestartServer, _)) if self.agent.is_in_maintenance() => Ok(()),
+            Some((StallCommand::RestartServer | StallCommand::EndReaderSessions, _))
+                if self.agent.is_in_maintenance() =>
+            {
+                Ok(())
+            }
+            Some((StallCommand::EndReaderSessions, stall)) => self.end_reader_sessions(stall.cause.to_string()),
             Some((StallCommand::RestartServer, _)) => self.kill_server("ending its sessions did not unblock it".into()),
             Some((StallCommand::Rejoin, _)) => {
                 self.sampler.rejoin()?;
@@ -140,6 +145,14 @@ impl StallWatchdog {
             return Ok(());
         }
         ServerGate::connect(&self.agent.member_config)?.map_or(Ok(()), ServerGate::release_locks)
+    }
+
+    fn end_reader_sessions(&self, reason: String) -> Result<()> {
+        self.agent.report(move |journal| {
+            log::warn("stall.sessions_ended", &[("reason", &reason)]);
+            journal.record_event("stall.sessions_ended", json!({"reason": reason}));
+        });
+        ServerGate::connect(&self.agent.member_config)?.map_or(Ok(()), ServerGate::end_application_sessions)
     }
 
     /// A blocked server does not shut down. monit restarts it, as after any crash.

@@ -116,7 +116,8 @@ impl StallSampler {
             }),
         };
         let is_needed = agent.latest_cluster_poll().is_some_and(|poll| is_vote_needed(&config.instance, &poll.peers));
-        Ok(Some(StallSample { wsrep, is_writer, has_committed, obstacle, is_needed }))
+        let is_standby = config.single_writer && !is_writer;
+        Ok(Some(StallSample { wsrep, is_writer, is_standby, has_committed, obstacle, is_needed }))
     }
 
     fn observed_status(&self) -> Option<WsrepStatus> {

@@ -230,6 +230,11 @@ impl ServerGate {
         self.without_wsrep(|gate| gate.end_sessions(&holders))
     }
 
+    /// Ends the sessions that a handover would end. The process list does not show which of them holds a lock.
+    pub(crate) fn end_application_sessions(mut self) -> Result<()> {
+        self.without_wsrep(|gate| gate.end_sessions(&affected_sessions()))
+    }
+
     fn close_locally(&mut self) -> Result<()> {
         self.end_sessions(IS_EARLIER_GATE)?;
         self.is_open()?;

@@ -169,6 +169,23 @@ fn timeout_runs_from_the_last_progress() {
     });
 }
 
+#[test]
+fn readers_of_a_blocked_standby_are_disconnected_once_before_it_leaves() {
+    use StallCommand::{CheckRemoval, EndReaderSessions};
+    let locked = StallSample { is_standby: true, ..blocked_by(StallCause::Lock(String::new())) };
+    let rows = [
+        (locked.clone(), TIMEOUT, vec![(5, EndReaderSessions), (15, CheckRemoval)], "a dump"),
+        (locked.clone(), None, vec![], "turned off"),
+        (StallSample { is_standby: false, ..locked.clone() }, TIMEOUT, vec![(15, CheckRemoval)], "the writer"),
+        (StallSample { wsrep: synced(0).wsrep, ..locked }, TIMEOUT, vec![(15, CheckRemoval)], "writes continue"),
+    ];
+    check_all_rows(rows, |(sample, timeout, expected, case)| {
+        let mut tracker = StallTracker::new(timeout);
+        let commands = (0..=15).filter_map(|at| Some((at, tracker.on_sample(&sample, Duration::from_secs(at))?)));
+        assert_eq!(commands.collect::<Vec<_>>(), expected, "{case}");
+    });
+}
+
 /// Lets a stall end in a removal at second `at`.
 fn remove(tracker: &mut StallTracker, at: u64) {
     first_command(tracker, at - 15, |_| blocked_by(StallCause::RowLock));

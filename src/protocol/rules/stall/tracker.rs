@@ -29,6 +29,8 @@ pub struct StallSample {
     pub wsrep: Option<WsrepStatus>,
     /// Whether the server may accept application writes.
     pub is_writer: bool,
+    /// Whether the deployment has a single writer, and this server is closed.
+    pub is_standby: bool,
     /// Whether the server has committed since the last sample.
     pub has_committed: bool,
     /// What the next commit waits for; `None` if no write is waiting.
@@ -41,6 +43,8 @@ pub struct StallSample {
 pub enum StallCommand {
     /// Publish the stall, poll the peers, and pass the result of [`super::check_removal`] to the tracker.
     CheckRemoval,
+    /// End the application sessions of a standby, one of which probably holds the lock that stops all writes.
+    EndReaderSessions,
     Rejoin,
     RestartServer,
 }
@@ -62,6 +66,14 @@ struct TrackedStall {
     progressed_at: Duration,
     cause: StallCause,
     removal: Removal,
+    has_ended_sessions: bool,
+}
+
+impl TrackedStall {
+    fn new(started_at: Duration, cause: StallCause) -> TrackedStall {
+        let removal = Removal::Pending;
+        TrackedStall { started_at, progressed_at: started_at, cause, removal, has_ended_sessions: false }
+    }
 }
 
 impl StallTracker {
@@ -71,7 +83,7 @@ impl StallTracker {
 
     /// Returns the stall to publish.
     pub fn stall(&self, now: Duration) -> Option<WriteStall> {
-        let TrackedStall { started_at, progressed_at, cause, removal } = self.current.as_ref()?;
+        let TrackedStall { started_at, progressed_at, cause, removal, .. } = self.current.as_ref()?;
         let is_due = match cause {
             _ if *removal == Removal::Done => true,
             StallCause::DiskFull => true,
@@ -92,8 +104,7 @@ impl StallTracker {
             // The agent has been restarted since it removed the member.
             Some(true) if !self.is_removed() => {
                 let cause = sample.obstacle.clone().unwrap_or_default();
-                self.current =
-                    Some(TrackedStall { started_at: now, progressed_at: now, cause, removal: Removal::Done });
+                self.current = Some(TrackedStall { removal: Removal::Done, ..TrackedStall::new(now, cause) });
                 self.removed_at = now;
             }
             _ => {}
@@ -118,8 +129,7 @@ impl StallTracker {
             }
             _ => now,
         };
-        let new =
-            TrackedStall { started_at, progressed_at: started_at, cause: cause.clone(), removal: Removal::Pending };
+        let new = TrackedStall::new(started_at, cause.clone());
         // Restart the timer when the cause changes to or from `DiskFull`, because a full member still commits.
         let previous =
             previous.filter(|stall| (stall.cause == StallCause::DiskFull) == (cause == StallCause::DiskFull));
@@ -142,6 +152,12 @@ impl StallTracker {
             stall.removal = Removal::Refused(RemovalRefused::Disabled);
             return None;
         };
+        let stops_writes = sample.wsrep.as_ref().is_some_and(|wsrep| wsrep.flow_control_requested);
+        let may_blame_reader = sample.is_standby && stops_writes && matches!(stall.cause, StallCause::Lock(_));
+        if may_blame_reader && !stall.has_ended_sessions && now >= stall.progressed_at + PUBLISH_DELAY {
+            stall.has_ended_sessions = true;
+            return Some(StallCommand::EndReaderSessions);
+        }
         let timeout = if stall.cause == StallCause::DiskFull { PUBLISH_DELAY } else { timeout.max(PUBLISH_DELAY) };
         (now >= stall.progressed_at + timeout).then_some(StallCommand::CheckRemoval)
     }

@@ -36,7 +36,7 @@ pub(super) fn find_obstacle(activity: &ReplicationActivity) -> Option<StallCause
     let is_working = |s: &&ProcesslistSession| activity.working.contains(&s.id);
     let lock = if activity.is_writer && sessions().any(is_write_behind_backup_lock) {
         Some(if activity.is_being_copied {
-            StallCause::LongStatement("a backup or an SST".into())
+            StallCause::LongStatement("a backup or an SST is still running".into())
         } else {
             StallCause::GlobalReadLock
         })
@@ -50,9 +50,9 @@ pub(super) fn find_obstacle(activity: &ReplicationActivity) -> Option<StallCause
     if lock.is_none() && !activity.is_behind && !is_ddl_awaited && !activity.is_draining_queue {
         return None;
     }
-    let as_running = |s: &ProcesslistSession| StallCause::LongStatement(s.describe_statement());
+    let as_running = |s: &ProcesslistSession| StallCause::LongStatement(s.describe_progress());
     // Unless a lock explains the wait, any work may be part of the awaited write: a commit, or the flushing of its pages.
-    let flushing = activity.has_disk_writes.then(|| StallCause::LongStatement("a statement".into()));
+    let flushing = activity.has_disk_writes.then(|| StallCause::LongStatement("a statement is still running".into()));
     let may_write = |s: &&ProcesslistSession| s.command != "Binlog Dump" && s.leading_keywords(1) != "SELECT";
     let other_work = sessions().filter(may_write).find(is_working).map(as_running).or(flushing);
     // No client waits for a member that has left, so the lock's holder gets time to roll back.

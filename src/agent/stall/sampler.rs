@@ -97,7 +97,7 @@ impl StallSampler {
         let is_writer = config.single_writer && agent.writer.may_be_open();
         let obstacle = match &wsrep {
             _ if disk_obstacle.is_some() => disk_obstacle,
-            None if has_disk_writes => Some(StallCause::LongStatement("a statement".into())),
+            None if has_disk_writes => Some(StallCause::LongStatement("a statement is still running".into())),
             None => Some(StallCause::Unresponsive),
             Some(_) if has_committed => None,
             // A joiner blocks no one. Reading the process list writes a temporary table, which the supervisor would take

@@ -24,7 +24,7 @@ use mysql::{Conn, OptsBuilder};
 use protocol::rules::health::LOGIN_TIMEOUT;
 use protocol::types::observation::SqlProbe;
 
-use self::processlist::ProcesslistSession;
+use self::processlist::{ProcesslistSession, StatementProgress};
 use crate::state::server_marker::ServerMarker;
 
 /// Timeout for each read or write on a SQL connection.
@@ -344,24 +344,25 @@ pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::
 /// Lists all other sessions from the process list.
 pub fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
     type Text = Option<LossyUtf8Column>;
-    type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Text, Text, Text);
-    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512), DB \
+    type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Text, Text, Text, u32, u32, u32);
+    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512), DB, STAGE, MAX_STAGE, FLOOR(PROGRESS) \
         FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<SessionRow> = connection.query(statement)?;
-    let session =
-        |(id, query_id, LossyUtf8Column(user), command, os_thread_id, state, statement, database): SessionRow| {
-            ProcesslistSession {
-                id,
-                query_id,
-                user,
-                command,
-                os_thread_id,
-                state: state.unwrap_or_default().0,
-                statement_prefix: statement.unwrap_or_default().0,
-                database: database.map(|name| name.0),
-            }
-            .with_corrected_state()
-        };
+    let session = |row: SessionRow| {
+        let (id, query_id, user, command, os_thread_id, state, statement, database, stage, stage_count, percent) = row;
+        ProcesslistSession {
+            id,
+            query_id,
+            user: user.0,
+            command,
+            os_thread_id,
+            state: state.unwrap_or_default().0,
+            statement_prefix: statement.unwrap_or_default().0,
+            database: database.map(|name| name.0),
+            progress: (stage_count > 0).then_some(StatementProgress { stage, stage_count, percent_of_stage: percent }),
+        }
+        .with_corrected_state()
+    };
     Ok(rows.into_iter().map(session).collect())
 }
 

@@ -44,6 +44,16 @@ pub struct ProcesslistSession {
     pub statement_prefix: String,
     /// The session's default database.
     pub database: Option<String>,
+    /// `None` if the statement reports none, as an `ALTER TABLE` that runs in place.
+    pub progress: Option<StatementProgress>,
+}
+
+/// The `STAGE`, `MAX_STAGE` and `PROGRESS` columns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StatementProgress {
+    pub stage: u32,
+    pub stage_count: u32,
+    pub percent_of_stage: u32,
 }
 
 impl ProcesslistSession {
@@ -59,12 +69,34 @@ impl ProcesslistSession {
     /// Returns up to `max_words` leading keywords of the statement in upper case. The rest is omitted because it may
     /// contain user data.
     pub fn leading_keywords(&self, max_words: usize) -> String {
+        let plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphabetic());
+        self.statement()
+            .split_whitespace()
+            .take_while(plain)
+            .take(max_words)
+            .collect::<Vec<_>>()
+            .join(" ")
+            .to_uppercase()
+    }
+
+    fn statement(&self) -> &str {
         let mut text = self.statement_prefix.trim_start();
         while let Some(rest) = strip_statement_prefix(text) {
             text = rest.trim_start();
         }
-        let plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphabetic());
-        text.split_whitespace().take_while(plain).take(max_words).collect::<Vec<_>>().join(" ").to_uppercase()
+        text
+    }
+
+    /// Returns the first table that a DDL statement names, as it is written there but without backticks.
+    fn ddl_table(&self) -> Option<String> {
+        let before_literals = self.statement().split(['\'', '"', '(', ',', ';']).next().filter(|_| self.is_ddl())?;
+        let words: Vec<&str> = before_literals.split_whitespace().collect();
+        let is_any = |word: &str, keywords: &[&str]| keywords.iter().any(|it| word.eq_ignore_ascii_case(it));
+        let kind = words.iter().take(5).position(|word| is_any(word, &["TABLE", "TRUNCATE", "INDEX"]))?;
+        let is_index = is_any(words.get(kind)?, &["INDEX"]);
+        let marker = if is_index { words.iter().position(|word| is_any(word, &["ON"]))? } else { kind };
+        let name = words.iter().skip(marker + 1).find(|word| !is_any(word, &["TABLE", "IF", "NOT", "EXISTS"]))?;
+        Some(name.replace('`', ""))
     }
 
     pub fn is_ddl(&self) -> bool {
@@ -90,10 +122,28 @@ impl ProcesslistSession {
         self.is_waiting() && self.state.ends_with(" lock")
     }
 
+    /// Describes the session by its ID, keywords, table or database, and user. Contains no literal of the statement.
     pub fn describe_statement(&self) -> String {
-        let words = self.leading_keywords(2);
-        let label = if words.is_empty() { "a statement".into() } else { words };
-        format!("session {} ({label})", self.id)
+        let words = self.leading_keywords(if self.is_ddl() { 2 } else { 1 });
+        let mut parts = vec![if words.is_empty() { "a statement".into() } else { words }];
+        parts.extend(match (self.ddl_table(), &self.database) {
+            (Some(table), Some(database)) if !table.contains('.') => Some(format!("table {database}.{table}")),
+            (Some(table), _) => Some(format!("table {table}")),
+            (None, database) => database.as_ref().map(|database| format!("database {database}")),
+        });
+        parts.extend((self.user != SYSTEM_USER).then(|| format!("user {}", self.user)));
+        // Clients choose the names, so one could contain terminal escape sequences.
+        format!("session {} ({})", self.id, parts.join(", ")).replace(char::is_control, "?")
+    }
+
+    /// Like [`Self::describe_statement`], as a clause with the statement's progress or else its state.
+    pub fn describe_progress(&self) -> String {
+        let progress = match self.progress {
+            Some(it) => format!(": {} % of stage {} of {}", it.percent_of_stage, it.stage, it.stage_count),
+            None if self.is_ddl() && !self.state.is_empty() => format!(": {}", self.state),
+            None => String::new(),
+        };
+        format!("{} is still running{progress}", self.describe_statement())
     }
 }
 
@@ -146,7 +196,7 @@ mod tests {
             os_thread_id: id,
             state,
             statement_prefix: statement.into(),
-            database: None,
+            ..ProcesslistSession::default()
         }
     }
 
@@ -167,6 +217,24 @@ mod tests {
             let is_ddl = |statement| session(1, "app", "Query", "", &format!("{prefix}{statement}")).is_ddl();
             assert_eq!(["ALTER TABLE t", "CREATE TEMPORARY TABLE t", "SELECT 1"].map(is_ddl), [true, false, false]);
         }
+    }
+
+    #[test]
+    fn description_names_the_table_and_user_but_no_literal() {
+        let rows = [
+            ("ALTER TABLE `orders` ADD c INT DEFAULT 'secret'", "ALTER TABLE, table shop.orders, user app"),
+            ("/* x */ alter online table if exists `a`.`b` force", "ALTER ONLINE, table a.b, user app"),
+            ("CREATE UNIQUE INDEX i ON orders(price)", "CREATE UNIQUE, table shop.orders, user app"),
+            ("DROP TABLE a\x1b, b", "DROP TABLE, table shop.a?, user app"),
+            ("CREATE USER u IDENTIFIED BY 'a TABLE secret'", "CREATE USER, database shop, user app"),
+            ("CREATE USER ' TABLE secret'", "CREATE USER, database shop, user app"),
+            ("UPDATE orders SET card = 4111", "UPDATE, database shop, user app"),
+        ];
+        check_all_rows(rows, |(statement, expected)| {
+            let session =
+                ProcesslistSession { database: Some("shop".into()), ..session(7, "app", "Query", "", statement) };
+            assert_eq!(session.describe_statement(), format!("session 7 ({expected})"));
+        });
     }
 
     #[test]

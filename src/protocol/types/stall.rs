@@ -21,7 +21,7 @@ impl WriteStall {
     }
 }
 
-/// What the writes of a stalled member wait for. A statement is described by its session, first words and state.
+/// What the writes of a stalled member wait for. A statement is described without its literals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, displaydoc::Display)]
 #[serde(tag = "type", content = "detail", rename_all = "snake_case")]
 pub enum StallCause {
@@ -37,7 +37,7 @@ pub enum StallCause {
     DiskFault(String),
     /// mariadbd does not answer
     Unresponsive,
-    /// {0} is still running
+    /// {0}
     LongStatement(String),
     /// the cause is not known
     #[default]

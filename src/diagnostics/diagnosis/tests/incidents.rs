@@ -28,7 +28,8 @@ fn verdict_and_exit_code_say_whether_clients_can_write_and_the_first_command_hel
     use RemovalRefused::{Maintenance, PeersUnhealthy, Progressing};
     let (ok, refused) = (primary_of_three, Removal::Refused);
     let read_only = |n| ok(n).with_wsrep(|w| w.read_only = true);
-    let altering = |n| stalled(n, StallCause::LongStatement("ALTER TABLE".into()), refused(Progressing));
+    let altering =
+        |n| stalled(n, StallCause::LongStatement("ALTER TABLE is still running".into()), refused(Progressing));
     let down_and_full = |n| {
         let host = full(n, Removal::Pending, 3).monitoring.host;
         down_member(n, 9).with_position_recovery_failures(9).with(|o| o.monitoring.host = host)
@@ -93,7 +94,7 @@ fn incident_starts_at_the_last_good_poll_of_any_agent() {
         })
     };
     let outdated = || saw(down_member(2, 9), "08:00", "08:00");
-    let altering = stalled(1, StallCause::LongStatement("ALTER TABLE".into()), Removal::Pending)
+    let altering = stalled(1, StallCause::LongStatement("ALTER TABLE is still running".into()), Removal::Pending)
         .with(|o| o.monitoring.observed_at = "2023-11-14T12:00:10Z".into());
     let rows = [
         ([saw(primary_of_two(0), "10:00", "12:00"), primary_of_two(1), outdated()], Some("10:00:00 UTC")),

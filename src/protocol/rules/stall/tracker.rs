@@ -6,10 +6,8 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
-/// Time without progress after which a stall is published.
+/// Time without a commit after which a stall is published.
 const PUBLISH_DELAY: Duration = Duration::from_secs(5);
-/// Time for which a statement that is making progress must have held up writes before it is published.
-const LONG_STATEMENT_DELAY: Duration = Duration::from_secs(30);
 /// Time for which a test write must hang before the disk counts as faulty.
 pub const DISK_HANG_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for which a disk can already have hung when the next test write starts and is sampled.
@@ -87,7 +85,7 @@ impl StallTracker {
         let is_due = match cause {
             _ if *removal == Removal::Done => true,
             StallCause::DiskFull => true,
-            StallCause::LongStatement(_) => now >= *started_at + LONG_STATEMENT_DELAY,
+            StallCause::LongStatement(_) => now >= *started_at + PUBLISH_DELAY,
             _ => now >= *progressed_at + PUBLISH_DELAY,
         };
         let stalled_secs = now.saturating_sub(*started_at).as_secs();

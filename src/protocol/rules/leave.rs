@@ -539,7 +539,10 @@ fn has_sign_of_server(peer: &PeerStatus) -> bool {
 fn classify_peer(peer: &PeerStatus, member_state: &MemberState) -> PeerClass {
     let Some(observation) = peer.observation() else {
         // A peer that announced its departure but shows a sign of life has restarted, and its state is unknown.
-        let has_left = member_state.peers.gracefully_departed.contains(&peer.member.name) && !has_sign_of_server(peer);
+        // A new instance can inherit a deleted peer's name, and its join then counts as that name's return.
+        let is_deleted = member_state.known_member(&peer.member).is_some_and(|known| known.deleted);
+        let has_departed = is_deleted || member_state.peers.gracefully_departed.contains(&peer.member.name);
+        let has_left = has_departed && !has_sign_of_server(peer);
         return if has_left {
             PeerClass::Left
         } else {
@@ -1101,7 +1104,8 @@ mod tests {
             galera_port: Some(PortProbe::Open),
             ..unreachable_peer(n)
         };
-        let verdict = leave_verdict(&after_departures(&[0, 3, 4], [true, true]), &[1, 2].map(reused_address), RESTART);
+        let own = after_departures(&[0, 3, 4], [true, true]).with(|o| o.member_state.record_peer_return("mysql/1"));
+        let verdict = leave_verdict(&own, &[1, 2].map(reused_address), RESTART);
         assert!(verdict.contains("does not list yet will keep serving"), "{verdict}");
     }
 

@@ -411,6 +411,22 @@ module Chaos
       log_result(item.on.first, sql(item.on.first, statement))
     end
 
+    # Runs DDL that fails on the target only: under a timeout on the writer, or with a file in its way on a standby. If the
+    # target stayed in the cluster, the clients' next numbers would land in the wrong column.
+    def one_sided_ddl(item)
+      index = item.on.first
+      all.each { |i| sh(i, "rm -rf #{STORE}/data.quarantined-* #{STORE}/data.abandoned-*") }
+      if item.how == 'timeout'
+        log_result(index, sql(index, 'SET max_statement_time = 0.03; ALTER TABLE chaos.numbers ADD shifted INT AFTER id, ALGORITHM=COPY'))
+      else
+        sh(index, "runuser -u vcap -- touch #{STORE}/data/chaos/one_sided.ibd")
+        log_result(index - 1, sql(index - 1, 'CREATE TABLE chaos.one_sided (id INT PRIMARY KEY)'))
+        # The file must not outlast a statement that never arrived.
+        sleep 2
+        sh(index, "find #{STORE}/data/chaos/one_sided.ibd -empty -delete")
+      end
+    end
+
     def bulk(item)
       statement = { 'insert' => "INSERT INTO chaos.bulk (v) SELECT CONCAT('v', seq) FROM chaos.seq_1_to_20000", 'update' => "UPDATE chaos.bulk SET v = CONCAT(v, '+')",
                     'delete' => 'DELETE FROM chaos.bulk WHERE id % 2 = 0' }.fetch(item.how)

@@ -72,22 +72,6 @@ module Chaos
       missing.reduce([], :|)
     end
 
-    # Galera ignores a DDL that fails on one member, for example on a full disk. That is acceptable if the diagnosis
-    # reports it.
-    def schemas_differ?
-      up = @lab.members.find { |m| @lab.vm(m).up? }
-      up && Lab.wait('the diagnosis to report different schemas', 60, pause: 2) { @lab.exec(up, Faults::CTL, 'diagnose', '--json', limit: 40).out.include?('"MembersDiffer"') }
-    rescue Lab::Error
-      false
-    end
-
-    # Drops the tables whose schema differs between members, so that the rest can still be compared.
-    def without_mismatched_tables(sums)
-      shapes = sums.values.map { |sum| sum.select { |row| row.size == 3 } }
-      mismatched = (shapes.reduce(:|) - shapes.reduce(:&)).map(&:first).uniq
-      sums.transform_values { |sum| sum.reject { |table, *| mismatched.include?(table.delete_prefix('chaos.')) } }
-    end
-
     def check_tables_match
       tables = rows(@lab.members.first, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1").flatten
       sums = @lab.members.to_h do |member|
@@ -95,8 +79,6 @@ module Chaos
                 rows(member, "SELECT TABLE_NAME, INDEX_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1, 2, 3")
         [member, shape + rows(member, "CHECKSUM TABLE #{tables.map { |t| "chaos.#{t}" }.join(', ')} EXTENDED")]
       end
-      return if sums.values.uniq.size == 1
-      sums = without_mismatched_tables(sums) if schemas_differ?
       first, *others = sums.to_a
       others.each { |name, sum| fail_check("#{name} differs from #{first.first}: #{((sum - first.last) | (first.last - sum)).first(6)}") if sum != first.last }
     end

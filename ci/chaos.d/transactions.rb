@@ -23,7 +23,8 @@ module Chaos
     def start
       statements = ['CREATE TABLE chaos.lists (k INT PRIMARY KEY, v TEXT)', "INSERT INTO chaos.lists SELECT seq, '' FROM chaos.seq_0_to_#{KEYS + ACTIVE_KEYS}",
                     'CREATE TABLE chaos.mutex (id INT PRIMARY KEY)', 'INSERT INTO chaos.mutex VALUES (1)',
-                    'CREATE TABLE chaos.numbers (id SERIAL PRIMARY KEY, series CHAR(5), n INT, KEY (series, n))']
+                    'CREATE TABLE chaos.numbers (id SERIAL PRIMARY KEY, series CHAR(5), n INT, KEY (series, n))',
+                    "INSERT INTO chaos.numbers (series, n) SELECT 'fill', seq FROM chaos.seq_1_to_20000"]
       result = @lab.sql(@lab.members.first, statements.join('; '))
       raise Lab::Error, "cannot create the tables: #{result}" unless result.ok?
       (proxies.any? ? proxies : @lab.members).each do |instance|

@@ -30,7 +30,13 @@ module Chaos
         # The next writer is usually the first standby, which must be able to catch up.
         disturbance.tap { |it| it.on = ['last standby'] if it.fault == 'table-lock' }
       end
-      Schedule.new(moves + disturbances)
+      Schedule.new([*moves, *disturbances, one_sided_ddl(random)])
+    end
+
+    # Returns DDL that fails on one member, at any time during the moves.
+    def self.one_sided_ddl(random)
+      target = %w[writer writer standby].sample(random: random)
+      Schedule::Item.new(at: random.rand(2..36), fault: 'one-sided-ddl', on: [target], how: target == 'writer' ? 'timeout' : 'file', for: 0)
     end
 
     def self.item(random, kinds, at, target)

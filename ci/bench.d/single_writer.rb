@@ -3,7 +3,7 @@
 require_relative 'sysbench'
 
 module Bench
-  # Measures what the single writer costs: reads that wait for replication, and a switchover that ends many sessions.
+  # Measures what the single writer costs: throughput in each read mode, and a switchover that ends many sessions.
   class SingleWriter
     WORKLOADS = %w[oltp_point_select oltp_read_write].freeze
     SESSIONS = 2000
@@ -13,25 +13,43 @@ module Bench
     def run
       Process.setrlimit(:NOFILE, Process.getrlimit(:NOFILE).last)
       Cluster.deploy(@lab, 'lan', properties: { 'mariadb.max_connections' => SESSIONS * 5 / 4 }) do |cluster|
-        compare_sync_wait(cluster)
+        compare_read_modes(cluster)
         cluster.with_client { |client| compare_switchovers(client) }
       end
     end
 
     private
 
-    def compare_sync_wait(cluster)
+    def compare_read_modes(cluster)
       puts "Transactions/s through the proxy with #{Sysbench::THREADS} threads: median (maximum) of #{@runs} runs of #{@seconds} s"
       sysbench = Sysbench.new(cluster).prepare
       rows = WORKLOADS.map do |workload|
-        measure = lambda do |sync_wait|
-          cluster.members.each { |member| cluster.sql("SET GLOBAL wsrep_sync_wait = #{sync_wait}", on: member) }
-          sysbench.measure_throughput(Cluster::PROXY, @seconds, workload: workload)
-        end
-        off, on = Array.new(@runs) { [0, 1].map(&measure) }.transpose.map { |rates| Samples.new(rates) }
-        [workload, off, on, format('%.2f', on.median / off.median)]
+        measure = -> { sysbench.measure_throughput(Cluster::PROXY, @seconds, workload: workload) }
+        rates = Array.new(@runs) { [as_plain_galera(cluster, &measure), measure.call, with_strict_reads(cluster, &measure)] }
+        plain, default, strict = rates.transpose.map { |samples| Samples.new(samples) }
+        [workload, plain, default, strict, *[default, strict].map { |it| format('%.2f', it.median / plain.median) }]
       end
-      Bench.print_table(['Workload', 'wsrep_sync_wait = 0', 'wsrep_sync_wait = 1', 'Ratio'], rows)
+      Bench.print_table(['Workload', 'Plain Galera', 'Default', 'strict_reads', 'Default / plain', 'Strict / plain'], rows)
+    end
+
+    # Suspends the release's programs on the members, and uses MariaDB's default for reads. The proxies keep their writer.
+    def as_plain_galera(cluster, &block)
+      signal = ->(name) { cluster.members.each { |member| @lab.exec(member, 'pkill', "-#{name}", '-x', 'galera-agent|galera-start') } }
+      signal.call('STOP')
+      with_sync_wait(cluster, 0, &block)
+    ensure
+      signal.call('CONT')
+      # The agents catch up on their polls.
+      sleep 3
+    end
+
+    def with_strict_reads(cluster, &block) = with_sync_wait(cluster, 7, &block)
+
+    def with_sync_wait(cluster, value)
+      set = ->(to) { cluster.members.each { |member| cluster.sql("SET GLOBAL wsrep_sync_wait = #{to}", on: member) } }
+      configured = Integer(cluster.sql('SELECT @@global.wsrep_sync_wait'))
+      set.call(value)
+      yield.tap { set.call(configured) }
     end
 
     def compare_switchovers(client)

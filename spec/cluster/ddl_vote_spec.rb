@@ -130,7 +130,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       end
       wait('the next writer') { standbys.include?(served_by('proxy/0')) }
       expect([wsrep(writer, 'local_state_comment'), quarantines(writer)]).to eq(['Inconsistent', []])
-      expect(ctl(writer, 'rejoin', '--abandon-data', '--confirm-data-loss', writer, limit: 300)).to be_ok
+      expect(ctl(writer, 'rejoin', '--abandon-data', limit: 300)).to be_ok
       wait_healthy(limit: 200)
       expect_identical_large_table
     end
@@ -139,11 +139,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       joiner = standbys.first
       lab.stop(joiner)
       expect(error_of('ALTER TABLE ledger.orders ADD UNIQUE (price)')).to eq('ERROR 1062')
-      lab.close_port(joiner, 4568)
-      lab.start(joiner, await: false)
-      wait('the IST to be requested') { wsrep(joiner, 'local_state') == '1' }
-      expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146')
-      lab.heal
+      during_transfer_to(joiner) { expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146') }
       wait_healthy(limit: 240)
       expect_identical_orders
       RSpec.configuration.reporter.message("    quarantines after the IST: #{quarantines(joiner).size}")
@@ -182,6 +178,21 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
     include OneSidedDdl
     ClusterSpec.with_lab(self, 'votearb', ops: Lab::OpsFiles.default('arbitrator'), properties: properties)
     include_examples 'a vote on DDL'
+
+    it 'keeps a joiner if it fails everywhere, and stops one on which it succeeds, although a joiner has no vote' do
+      joiner = standbys.first
+      lab.stop(joiner)
+      during_transfer_to(joiner) { expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146') }
+      wait_healthy
+      wait_post_sync_done
+      lab.stop(joiner)
+      during_transfer_to(joiner) { time_out }
+      wait('status to report the joiner') { status_text.match?(/#{joiner}: Inconsistent: lost an inconsistency vote over a DDL statement \(error 1969/) }
+      expect([served_by('proxy/0'), lab.mariadbd(joiner)]).to eq([writer, nil])
+      expect(ctl(joiner, 'rejoin', '--abandon-data', limit: 300)).to be_ok
+      wait_healthy(limit: 200)
+      expect_identical_orders
+    end
   end
 
   context 'with MariaDB 11.8', :mariadb_11_8 do

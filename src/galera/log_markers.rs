@@ -336,12 +336,14 @@ pub fn table_of_failed_apply(markers: &[LogMarker]) -> Option<String> {
     parse_failed_apply(&markers.iter().find(|marker| marker.kind == LogMarkerKind::ApplyFailed)?.last_line)
 }
 
-/// Returns the error number of the DDL statement over which the last server run lost a vote. The statement failed
+/// Returns the error number of the DDL statement that made the last server run inconsistent. The statement failed
 /// either here or on the other members.
 pub fn ddl_error_of_lost_vote(markers: &[LogMarker]) -> Option<u16> {
     let line_of = |kind| markers.iter().find(|marker| marker.kind == kind).map(|marker| marker.last_line.as_str());
     let (position, error) = parse_ddl_vote(line_of(LogMarkerKind::DdlVote)?)?;
-    line_of(LogMarkerKind::Inconsistent)?.split(' ').any(|word| word == position).then_some(error)
+    // Galera logs no verdict on a member that missed the vote.
+    let is_same_vote = |verdict: &str| verdict.split(' ').any(|word| word == position);
+    line_of(LogMarkerKind::Inconsistent).is_none_or(is_same_vote).then_some(error)
 }
 
 /// Returns the position and error number in the line that starts a vote on DDL. A vote on rows has a message too.
@@ -466,7 +468,7 @@ mod tests {
             (vote(45, " Error_code: 1969") + failed, Some(1969)),
             (vote(45, " Error_code: 1114") + succeeded, Some(1114)),
             (vote(4, " Error_code: 1050") + &vote(45, " Duplicate entry '1', Error_code: 1062") + failed, None),
-            (vote(45, " Error_code: 1050"), None),
+            (vote(45, " Error_code: 1969"), Some(1969)),
         ];
         check_all_rows(rows, |(log, error)| assert_eq!(ddl_error_of_lost_vote(&log_markers_of_last_run(&log)), error));
     }

@@ -1,10 +1,12 @@
-//! Finds out whether a server lost an inconsistency vote because a DDL statement failed on it.
+//! Finds out whether a server lost an inconsistency vote because a DDL statement failed on it, or missed one that it
+//! would have lost.
 //!
-//! The evidence is the server's `wsrep_status_file`, a JSON document with its last four errors. Unlike in the error log,
-//! each message is one string, so a client cannot forge the start of a message (`wsrep-lib/src/reporter.cpp`).
+//! The evidence for a failure is the server's `wsrep_status_file`, a JSON document with its last four errors. Unlike in
+//! the error log, each message is one string, so a client cannot forge the start of one (`wsrep-lib/src/reporter.cpp`).
 
 use serde::Deserialize;
 
+use crate::node_name::instance_of;
 use crate::position::Position;
 
 /// Start of the message for a write set that failed here (`handle_apply_error` in `galera/src/replicator_smm.cpp`).
@@ -53,6 +55,30 @@ pub fn find_failed_ddl(status_file: &str, failed_seqnos: &[u64]) -> Option<Posit
     is_ddl.then_some(position)
 }
 
+/// Returns the position of a write set that succeeded on the Synced member `instance`, although it failed on the only
+/// member that voted. `log` is the error log of the current run, so a client may have forged the result.
+///
+/// A joiner has no vote. A single voter decides at once and asks no other member, so Galera never compares the joiner's
+/// result (`gcs_group_handle_vote_msg` in `gcs/src/gcs_group.cpp`).
+pub fn find_missed_vote(log: &str, instance: &str, failed_seqnos: &[u64]) -> Option<Position> {
+    let position_after = |line: &str, marker| -> Option<Position> {
+        line.split_once(marker)?.1.split(',').next()?.trim_end().parse().ok()
+    };
+    let (mut peer_failure, mut last_missed, mut sst_seqno) = (None, None, 0);
+    for line in log.lines() {
+        if let Some(position) = position_after(line, ") initiates vote on ") {
+            let voter = line.split_once('(').and_then(|(_, rest)| rest.split_once(')'));
+            peer_failure = voter.is_some_and(|(name, _)| instance_of(name) != instance).then_some(position);
+        } else if line.starts_with("   ") && line.ends_with(" 1/1") {
+            last_missed = peer_failure.take().or(last_missed);
+        } else if let Some(position) = position_after(line, "WSREP: Recovered position from storage: ") {
+            sst_seqno = position.seqno();
+        }
+    }
+    // An SST has the voter's result. Old GRA files are deleted, so after a later failure a missing one proves nothing.
+    last_missed.filter(|at| at.seqno() > sst_seqno && failed_seqnos.iter().all(|failed| *failed < at.seqno()))
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -92,6 +118,28 @@ mod tests {
         check_all_rows(rows, |(errors, failed_seqnos, is_found, case)| {
             let expected = is_found.then(|| AT.parse().unwrap());
             assert_eq!(find_failed_ddl(&status_file(errors), failed_seqnos), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn vote_is_missed_if_another_member_decided_alone_and_the_write_set_succeeded_here() {
+        let vote = |voter: &str, tally: &str| {
+            format!(
+                "0 [Note] WSREP: Member 0({voter}) initiates vote on {AT},de5cc8197d816ed8:  Error_code: 1969;\n\
+                 0 [Note] WSREP: Votes over {AT}:\n   de5cc8197d816ed8:   {tally}\n"
+            )
+        };
+        let sst_at = |seqno| format!("3 [Note] WSREP: Recovered position from storage: {}\n", AT.replace(":45", seqno));
+        let rows: [(_, &[u64], _, _); 6] = [
+            (vote("mysql-0", "1/1"), &[12], true, "during an IST"),
+            (vote("mysql-0", "1/1") + &sst_at(":44"), &[], true, "after the copy of an SST"),
+            (vote("mysql-0", "1/1") + &sst_at(":45"), &[], false, "before the copy of an SST"),
+            (vote("mysql-0", "1/1"), &[45], false, "it failed here too"),
+            (vote("mysql-0", "1/2"), &[], false, "Galera asks all members"),
+            (vote("mysql-1", "1/1"), &[], false, "this member was the voter"),
+        ];
+        check_all_rows(rows, |(log, failed_seqnos, is_missed, case)| {
+            assert_eq!(find_missed_vote(&log, "mysql/1", failed_seqnos).is_some(), is_missed, "{case}");
         });
     }
 

@@ -28,10 +28,13 @@ module OneSidedDdl
 
   # Runs the statements in a new application session, and returns the error of the one that failed.
   def error_of(*statements, instance: 'proxy/0')
-    connect(instance).query(*statements)
+    session = Lab::Connection.new(lab, lab.address(instance), user: 'client', password: 'secret', timeout: 300, connect_timeout: 30)
+    session.query(*statements)
     nil
   rescue Lab::Connection::Lost => e
     e.message
+  ensure
+    session&.close
   end
 
   # The writer closes its sessions as it leaves, so the client may get a lost connection instead of the statement's error.
@@ -43,6 +46,15 @@ module OneSidedDdl
     RSpec.configuration.reporter.message("    #{client.measure('clients') { yield client }}")
   ensure
     client&.stop
+  end
+
+  # Starts the stopped member, and keeps it a joiner while the block runs. The donor keeps applying writes.
+  def during_transfer_to(joiner)
+    with_program_held(lab.members - [joiner], 'wsrep_sst_mariabackup') do |held|
+      lab.start(joiner, await: false)
+      wait('the transfer to begin') { held.call.any? }
+      yield
+    end
   end
 
   def wait_rejoined(member)

@@ -41,6 +41,8 @@ pub enum RestartReason {
     Disconnected,
     /// Galera evicted the server because a DDL statement failed on it.
     FailedDdl,
+    /// The write set with this seqno succeeded on the server while it was joining, but failed in the cluster.
+    MissedVote(u64),
     /// The server stays Donor/Desynced although its state transfer has ended.
     DonorWithoutTransfer,
     /// Galera logged this line, which means that the process cannot continue.
@@ -70,6 +72,10 @@ impl fmt::Display for RestartReason {
             }
             RestartReason::Disconnected => f.write_str("mariadbd is running but disconnected from its Galera group"),
             RestartReason::FailedDdl => f.write_str("Galera removed this member because a DDL statement failed on it"),
+            RestartReason::MissedVote(seqno) => write!(
+                f,
+                "the statement with seqno {seqno} succeeded here while this member was joining, but failed in the cluster"
+            ),
             RestartReason::DonorWithoutTransfer => {
                 f.write_str("mariadbd is still Donor/Desynced although its state transfer has ended")
             }

@@ -145,21 +145,25 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       RSpec.configuration.reporter.message("    quarantines after the IST: #{quarantines(joiner).size}")
     end
 
-    it 'lets a member join if it fails everywhere, and then on the writer alone, during an SST' do
-      joiner, donor = standbys
-      lab.stop(joiner)
-      lab.exec(joiner, 'rm', '-rf', data_path(joiner))
+    # Galera removes the joiner at the end of the SST, because it takes the skipped statement for a success.
+    it 'lets a member catch up by IST if it fails everywhere during its SST' do
+      joiner = standbys.first
+      server_log = Lab::LogTail.new(lab.vm(joiner), Lab::LogTail::SERVER)
       with_writes do
-        with_program_held([donor], 'mariadb-backup') do |held|
-          lab.start(joiner, await: false)
-          wait('the SST to begin') { held.call.any? }
-          expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146')
-          time_out
-        end
-        wait_healthy(limit: 300)
+        during_sst_to(joiner) { expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146') }
+        wait('Galera to remove the joiner', 240) { log(joiner).include?('failed in the cluster during its SST') }
+        wait_healthy(limit: 240)
+      end
+      expect([server_log.read.scan('SST completed on joiner').size, quarantines(joiner)]).to eq([1, []])
+      expect_identical_orders
+    end
+
+    it 'ends with identical members if it fails on the writer alone during an SST' do
+      with_writes do
+        during_sst_to(standbys.first) { time_out }
+        wait_rejoined(writer)
       end
       expect_identical_orders
-      RSpec.configuration.reporter.message("    quarantines after the SST: #{lab.members.to_h { |member| [member, quarantines(member).size] }}")
     end
 
     # Galera leaves a statement that failed everywhere out of an IST, even if it had an effect.

@@ -1,7 +1,6 @@
-//! Finds out whether a server lost an inconsistency vote because a DDL statement failed on it, or missed one that it
-//! would have lost.
+//! Finds out why a server lost an inconsistency vote, and whether it missed one that it would have lost.
 //!
-//! The evidence for a failure is the server's `wsrep_status_file`, a JSON document with its last four errors. Unlike in
+//! The evidence for a lost vote is the server's `wsrep_status_file`, a JSON document with its last four errors. Unlike in
 //! the error log, each message is one string, so a client cannot forge the start of one (`wsrep-lib/src/reporter.cpp`).
 
 use serde::Deserialize;
@@ -12,7 +11,8 @@ use crate::position::Position;
 /// Start of the message for a write set that failed here (`handle_apply_error` in `galera/src/replicator_smm.cpp`).
 const FAILED_HERE: &str = "WSREP: Inconsistency detected: ";
 /// Starts of the messages for a write set that succeeded here (`process_vote`).
-const SUCCEEDED_HERE: [&str; 3] = ["WSREP: Vote 0 (success)", "WSREP: Got negative vote", "WSREP: Failed to vote"];
+const SUCCEEDED_HERE: [&str; 3] = [VOTED_FOR_SUCCESS, "WSREP: Got negative vote", "WSREP: Failed to vote"];
+const VOTED_FOR_SUCCESS: &str = "WSREP: Vote 0 (success) on ";
 /// Start of the message for a GRA file that could not be created (`sql/wsrep_binlog.cc`).
 const GRA_FILE_ERROR: &str = "WSREP: Failed to open file";
 const APPLIER_ERROR: &str = "Slave SQL: ";
@@ -53,6 +53,20 @@ pub fn find_failed_ddl(status_file: &str, failed_seqnos: &[u64]) -> Option<Posit
         None => !failed_seqnos.contains(&position.seqno()) && !messages().any(|it| it.starts_with(GRA_FILE_ERROR)),
     };
     is_ddl.then_some(position)
+}
+
+/// Returns whether the server left the cluster over a write set that it never applied, because its SST had the result.
+/// `sst_info` is the `donor_galera_info` file, which starts with the position of that SST.
+///
+/// Galera asks a joiner to vote on every write set that failed during the SST, and the joiner answers "success". DDL
+/// that fails on all members therefore removes it, although its data is the donor's (measured on Galera 26.4.23).
+pub fn is_vote_within_sst(status_file: &str, sst_info: &str) -> bool {
+    let first_position = |text: &str| text.split_whitespace().next()?.parse::<Position>().ok();
+    let errors = serde_json::from_str::<StatusFile>(status_file).map(|file| file.errors).unwrap_or_default();
+    let vote = errors.iter().find_map(|error| first_position(error.msg.strip_prefix(VOTED_FOR_SUCCESS)?));
+    let has_failed = errors.iter().any(|error| error.msg.starts_with(FAILED_HERE));
+    let is_within = |(vote, sst): (Position, Position)| vote.try_cmp(sst).is_ok_and(|order| order.is_le());
+    !has_failed && vote.zip(first_position(sst_info)).is_some_and(is_within)
 }
 
 /// Returns the position of a write set that succeeded on the Synced member `instance`, although it failed on the only
@@ -140,6 +154,22 @@ mod tests {
         ];
         check_all_rows(rows, |(log, failed_seqnos, is_missed, case)| {
             assert_eq!(find_missed_vote(&log, "mysql/1", failed_seqnos).is_some(), is_missed, "{case}");
+        });
+    }
+
+    #[test]
+    fn vote_is_within_an_sst_up_to_its_position() {
+        let succeeded = &format!("{VOTED_FOR_SUCCESS}{AT} is inconsistent with group. Leaving cluster.");
+        let failed = &format!("{FAILED_HERE}Inconsistent by consensus on {AT}");
+        let rows: [(&[&str], _, _); 5] = [
+            (&[succeeded], format!("{AT} 0\n"), true),
+            (&[succeeded], AT.replace(":45", ":44 0"), false),
+            (&[succeeded], AT.replace("289e", "389e"), false),
+            (&[succeeded], String::new(), false),
+            (&[succeeded, failed], AT.to_owned(), false),
+        ];
+        check_all_rows(rows, |(errors, sst_info, expected)| {
+            assert_eq!(is_vote_within_sst(&status_file(errors), &sst_info), expected, "{sst_info}");
         });
     }
 

@@ -254,7 +254,7 @@ impl SimWorld {
             gcomm_uuid: Some(self.nodes[i].gcomm_uuid),
             saved_view: observe::reported_view(&self.nodes[i]),
             sst: None,
-            failed_ddl: None,
+            inconsistency: None,
         }
     }
 

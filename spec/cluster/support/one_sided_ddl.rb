@@ -57,6 +57,13 @@ module OneSidedDdl
     end
   end
 
+  # Empties the member, and runs the block before its donor has begun to copy.
+  def during_sst_to(joiner, &block)
+    lab.stop(joiner)
+    lab.exec(joiner, 'rm', '-rf', data_path(joiner))
+    during_transfer_to(joiner, &block)
+  end
+
   def wait_rejoined(member)
     with_supervisor_status_on_timeout([member]) { wait("#{member} to quarantine its data", 120) { quarantines(member).any? } }
     wait_healthy(limit: 200)

@@ -82,6 +82,14 @@ pub fn read_wsrep_status_file(config: &MemberConfig) -> Option<String> {
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
+/// Returns whether the server that the supervisor started last has [lost a vote](galera::lost_vote::is_vote_within_sst)
+/// that says nothing about its data. Returns `false` if a file cannot be read.
+pub fn has_lost_vote_within_sst(config: &MemberConfig) -> bool {
+    let sst_info = std::fs::read_to_string(config.mariadb.data_dir.join("donor_galera_info")).ok();
+    let files = sst_info.zip(read_wsrep_status_file(config));
+    files.is_some_and(|(sst_info, status_file)| galera::lost_vote::is_vote_within_sst(&status_file, &sst_info))
+}
+
 /// Kills a newly started `mariadbd` and its children. Used if the supervisor cannot monitor the process.
 pub fn kill_process_group(pid: u32) {
     if let Ok(pid) = i32::try_from(pid) {

@@ -39,6 +39,7 @@ pub fn inspect_datadir_and_recover_position(
                 .origin
                 .started_process
                 .is_some_and(|process_id| mariadbd::received_sst_in_run(config, process_id.pid)),
+        lost_vote_within_sst: mariadbd::has_lost_vote_within_sst(config),
         boot_id: boot_uuid(),
         datadir_replaced: member_state.data.identity.is_some_and(|recorded| {
             datadir.identity(&config.paths.state_dir).is_some_and(|current| recorded.is_replaced_by(current))

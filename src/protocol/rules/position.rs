@@ -99,6 +99,8 @@ pub enum DataSuspicion {
 pub struct LastRunEvidence {
     /// Whether the log shows that inconsistency voting evicted the member.
     pub inconsistent: bool,
+    /// Whether that vote says nothing about the data. See [`galera::lost_vote::is_vote_within_sst`].
+    pub lost_vote_within_sst: bool,
     /// Whether the log shows that the supervised run completed its state transfer. If so, a zeroed `grastate.dat` has
     /// another cause.
     pub join_completed: bool,
@@ -226,13 +228,17 @@ pub fn position_from_files(
     if member_state.data.is_inconsistent() && disk.has_data() {
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::Inconsistent);
     }
+    let torn = disk.has_data() && member_state.sst_data_may_be_torn(last_run.boot_id);
+    // The data is the donor's, so the member can catch up by IST. Another SST could end in the same way.
+    if last_run.lost_vote_within_sst && zeroed && !torn && member_state.join.pending.is_none() {
+        return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::JoinInterrupted);
+    }
     // An inconsistency vote also zeroes grastate.dat, so rule that out before blaming an interrupted join. A client can
     // forge the log line, so it is not persisted: the zeroed file gives an upper bound, and the data is quarantined.
     if last_run.inconsistent && zeroed && disk.has_data() {
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::None);
     }
     let is_other_boot = |boot_id: Uuid| last_run.boot_id != Some(boot_id);
-    let torn = disk.has_data() && member_state.sst_data_may_be_torn(last_run.boot_id);
     if let Some(joining) =
         member_state.join.pending.as_ref().filter(|_| zeroed && !last_run.join_completed && disk.has_data())
     {

@@ -20,7 +20,8 @@ use crate::exit_codes::ProgramExit;
 use crate::rules::position::DatadirInspection;
 use crate::rules::primary_origin::PrimaryOrigin;
 use crate::state::{
-    AppliedBeforeViewCheckpoint, DatadirFingerprint, DatadirIdentity, FailedDdl, MemberNameAndInstanceId, MemberState,
+    AppliedBeforeViewCheckpoint, DatadirFingerprint, DatadirIdentity, FailedDdl, Inconsistency,
+    MemberNameAndInstanceId, MemberState,
 };
 use crate::types::control::ControlRequest;
 use crate::types::datadir::{DatadirState, FileState};
@@ -114,16 +115,21 @@ pub struct LocalSnapshot {
     pub error_log: String,
     /// The contents of the supervised server's `wsrep_status_file`.
     pub wsrep_status_file: Option<String>,
+    /// See [`galera::lost_vote::is_vote_within_sst`].
+    pub lost_vote_within_sst: bool,
     pub maintenance: LocalMaintenanceRecords,
     pub is_server_alive: bool,
 }
 
 impl LocalSnapshot {
-    /// Returns the DDL statement whose failure has removed the supervised server from the cluster.
-    pub(super) fn failed_ddl(&self) -> Option<FailedDdl> {
-        let position = find_failed_ddl(self.wsrep_status_file.as_ref()?, &self.disk.failed_seqnos)?;
-        let error = ddl_error_of_lost_vote(&log_markers_of_last_run(&self.error_log));
-        Some(FailedDdl { seqno: position.seqno(), error })
+    /// Returns what the vote that has removed the supervised server shows about its data; `None` if it shows nothing.
+    pub(super) fn inconsistency(&self) -> Option<Inconsistency> {
+        let position = self.wsrep_status_file.as_ref().and_then(|file| find_failed_ddl(file, &self.disk.failed_seqnos));
+        let failed_ddl = position.map(|position| {
+            let error = ddl_error_of_lost_vote(&log_markers_of_last_run(&self.error_log));
+            Inconsistency::FailedDdl(FailedDdl { seqno: position.seqno(), error })
+        });
+        (!self.lost_vote_within_sst).then(|| failed_ddl.unwrap_or(Inconsistency::Other))
     }
 
     /// Returns the contents of `gvwstate.dat`.

@@ -51,6 +51,7 @@ impl SupervisorExecutor {
             is_server_alive: self.server.as_ref().is_some_and(|server| server.process.is_alive()),
             error_log: mariadbd::read_error_log_from(&self.config, log_offset),
             wsrep_status_file: mariadbd::read_wsrep_status_file(&self.config),
+            lost_vote_within_sst: mariadbd::has_lost_vote_within_sst(&self.config),
             // Galera's files come last, because a view can change at any time.
             disk: self.datadir.inspect(),
         }

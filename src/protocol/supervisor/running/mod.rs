@@ -144,7 +144,7 @@ impl RunningServer {
     fn record_wsrep(&mut self, wsrep: Option<WsrepStatus>, now: Instant) -> bool {
         let view_key = |w: &WsrepStatus| (w.local_state, w.cluster_status, w.cluster_size, w.cluster_conf_id);
         let changed = self.last_wsrep().map(view_key) != wsrep.as_ref().map(view_key);
-        // An inconsistent member keeps running for inspection, unless a failed DDL statement lets it rejoin.
+        // An inconsistent member keeps running for inspection, unless it may be able to rejoin.
         let is_disconnected = |w: &&WsrepStatus| {
             w.cluster_status == WsrepClusterStatus::Disconnected && w.local_state != WsrepLocalState::Inconsistent
         };
@@ -338,7 +338,7 @@ impl Supervisor {
             gcomm_uuid: wsrep.gcomm_uuid,
             saved_view: local.saved_view(),
             sst: self.logged_sst(local),
-            failed_ddl: local.failed_ddl(),
+            inconsistency: local.inconsistency(),
         }
     }
 

@@ -9,7 +9,7 @@ use galera::wsrep::WsrepLocalState;
 use serde_json::json;
 
 use super::donor_watchdog::{DonorWatchdog, OutgoingTransferSample};
-use super::startup_watchdog::{RestartReason, StartupSample};
+use super::startup_watchdog::StartupSample;
 use crate::log_event::LogEvent;
 use crate::maintenance::{MaintenanceGatedAction, maintenance_block_reason};
 use crate::supervisor::command::{AfterEffects, SupervisorCommand};
@@ -42,7 +42,7 @@ impl Supervisor {
         // A sample reads the error log and `/proc`, so take none from a server that no watchdog applies to.
         let may_be_aborted = server.disconnected_since.is_some()
             || server.isolated_for_shutdown
-            || server.is_evicted_for_failed_ddl(&self.member_state);
+            || server.has_local_state(WsrepLocalState::Inconsistent);
         if is_donor || is_catching_up || may_be_aborted {
             // Listing the ports makes the kernel walk all its connections, and matters only for an adopted server.
             let check_client_port = server.process.start_mode == StartMode::Adopted && server.is_socket_closed;
@@ -138,8 +138,8 @@ impl Supervisor {
         let blocked = self.local_maintenance_block(MaintenanceGatedAction::AbortStart, local);
         let SupervisorStage::Running(server) = &mut self.stage else { return };
         let timeouts = self.settings.startup_timeouts;
-        let failed_ddl = server.is_evicted_for_failed_ddl(&self.member_state).then_some(RestartReason::FailedDdl);
-        match (failed_ddl.or_else(|| server.abort_reason(&local.error_log, timeouts, self.now)), blocked) {
+        let lost_vote = server.lost_vote_abort_reason(&self.member_state, local);
+        match (lost_vote.or_else(|| server.abort_reason(&local.error_log, timeouts, self.now)), blocked) {
             (None, _) => server.abort_blocked_reason = None,
             (Some(reason), None) => self.begin_stop(StopReason::Aborted(reason), self.settings.stop_timeout),
             (Some(reason), Some(blocked)) => {

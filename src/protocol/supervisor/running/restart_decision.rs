@@ -15,7 +15,8 @@ use crate::rules::health::write_impairment;
 use crate::rules::leave::is_primary_with_complete_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
-use crate::state::MemberState;
+use crate::state::{Inconsistency, MemberState};
+use crate::supervisor::event::LocalSnapshot;
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::datadir::DatadirState;
 use crate::types::observation::{Observation, PeerStatus, StartMode, TransferStall};
@@ -52,9 +53,14 @@ impl RunningServer {
         self.startup_watchdog.abort_reason(self.process.start_mode, timeouts, now)
     }
 
-    /// Returns whether the server must stop so that the join rule can judge its final position.
-    pub(super) fn is_evicted_for_failed_ddl(&self, member_state: &MemberState) -> bool {
-        self.has_local_state(WsrepLocalState::Inconsistent) && member_state.data.failed_ddl().is_some()
+    /// Returns a reason to stop an inconsistent server that may be able to rejoin. The join rule needs its final position.
+    pub(super) fn lost_vote_abort_reason(&self, state: &MemberState, local: &LocalSnapshot) -> Option<RestartReason> {
+        let reason = match state.data.inconsistency {
+            Some(Inconsistency::FailedDdl(_)) => Some(RestartReason::FailedDdl),
+            Some(Inconsistency::Other) => None,
+            None => local.lost_vote_within_sst.then_some(RestartReason::VoteWithinSst),
+        };
+        reason.filter(|_| self.has_local_state(WsrepLocalState::Inconsistent))
     }
 
     /// Tracks for how long this member has been a donor without a transfer.

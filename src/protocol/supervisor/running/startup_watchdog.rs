@@ -41,6 +41,8 @@ pub enum RestartReason {
     Disconnected,
     /// Galera evicted the server because a DDL statement failed on it.
     FailedDdl,
+    /// Galera evicted the server over a statement whose result it had received in its SST.
+    VoteWithinSst,
     /// The write set with this seqno succeeded on the server while it was joining, but failed in the cluster.
     MissedVote(u64),
     /// The server stays Donor/Desynced although its state transfer has ended.
@@ -72,6 +74,9 @@ impl fmt::Display for RestartReason {
             }
             RestartReason::Disconnected => f.write_str("mariadbd is running but disconnected from its Galera group"),
             RestartReason::FailedDdl => f.write_str("Galera removed this member because a DDL statement failed on it"),
+            RestartReason::VoteWithinSst => {
+                f.write_str("Galera removed this member because a statement failed in the cluster during its SST")
+            }
             RestartReason::MissedVote(seqno) => write!(
                 f,
                 "the statement with seqno {seqno} succeeded here while this member was joining, but failed in the cluster"

@@ -76,6 +76,7 @@ impl TestExecutor {
             staged_state_uuid: None,
             error_log: String::new(),
             wsrep_status_file: None,
+            lost_vote_within_sst: false,
             maintenance: own.maintenance,
             is_server_alive: true,
         };

@@ -184,6 +184,15 @@ fn inconsistent_server_is_stopped_only_after_failed_ddl_and_outside_maintenance(
 }
 
 #[test]
+fn vote_within_an_sst_restarts_the_server_without_marking_its_data() {
+    let mut vm = TestExecutor::joining();
+    vm.sample.local.lost_vote_within_sst = true;
+    vm.probe(wsrep_in(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent));
+    assert!(vm.first_second_with("FinalProbe").is_some());
+    assert_eq!((vm.state.data.inconsistency, &vm.state.join.pending), (None, &None));
+}
+
+#[test]
 fn member_that_missed_a_vote_stops_as_inconsistent_unless_it_is_the_last() {
     for (view, is_stopped) in [(&[0, 1][..], true), (&[0], false)] {
         let mut vm = TestExecutor::synced();

@@ -51,7 +51,7 @@ use self::synced::{UnprovenEpochOrigin, estimate_bootstrap_seqno, manual_bootstr
 use crate::log_event::LogEvent;
 use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::position::{DataSuspicion, DatadirInspection};
-use crate::state::{BootstrapProgress, DatadirFingerprint, FailedDdl, MemberState, UnsyncedSst};
+use crate::state::{BootstrapProgress, DatadirFingerprint, FailedDdl, Inconsistency, MemberState, UnsyncedSst};
 use crate::types::datadir::FileState;
 use crate::types::epoch::Epoch;
 use crate::types::fence::{Fence, OperationOutcome};
@@ -150,7 +150,8 @@ pub struct ServerProbeResult<'a> {
     pub saved_view: Option<&'a SavedView>,
     /// The record of unflushed SST data; `None` if the error log shows no SST.
     pub sst: Option<UnsyncedSst>,
-    pub failed_ddl: Option<FailedDdl>,
+    /// What an inconsistent server's last vote shows about its data; `None` if it shows nothing.
+    pub inconsistency: Option<Inconsistency>,
 }
 
 /// Why a data directory is quarantined before a join.
@@ -366,9 +367,13 @@ impl ServerProbeResult<'_> {
     /// and the current primary view.
     fn record_in_state(&self, state: &mut MemberState) {
         if self.local_state == WsrepLocalState::Inconsistent {
-            return match self.failed_ddl {
-                Some(ddl) => state.mark_ddl_failed(ddl),
-                None => state.mark_inconsistent(),
+            return match self.inconsistency {
+                Some(Inconsistency::FailedDdl(ddl)) => state.mark_ddl_failed(ddl),
+                Some(Inconsistency::Other) => state.mark_inconsistent(),
+                None => {
+                    state.record_sst_overwrite(self.sst);
+                    state.complete_join();
+                }
             };
         }
         if !self.is_primary {

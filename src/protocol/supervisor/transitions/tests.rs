@@ -559,7 +559,7 @@ fn probe_persists_what_galera_does_not() {
             gcomm_uuid: None,
             saved_view: Some(&view),
             sst: None,
-            failed_ddl: None,
+            inconsistency: Some(crate::state::Inconsistency::Other),
         };
         assert_eq!(describe_effects(&member_state, &unfenced(&member_state).on_probe(&snapshot)), expected, "{case}");
     });

@@ -2,7 +2,7 @@
 //!
 //! - Basic types: [`uuid`], [`position`], [`timestamp`], [`transaction_id`], [`release_series`], [`node_name`].
 //! - Files: [`grastate`], [`gvwstate`], [`lost_vote`].
-//! - SQL status: [`wsrep`].
+//! - SQL status: [`wsrep`], [`processlist`].
 //! - The error log: [`log_markers`], [`server_errors`], [`untrusted_log_text`].
 //! - Output of other programs: [`wsrep_recover`], [`gcache`], [`garbd_log`], [`prepare_log`], [`mbstream_repair`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
@@ -19,6 +19,7 @@ pub mod mbstream_repair;
 pub mod node_name;
 pub mod position;
 pub mod prepare_log;
+pub mod processlist;
 pub mod release_series;
 pub mod server_errors;
 pub mod sst_log;

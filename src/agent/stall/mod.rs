@@ -1,7 +1,6 @@
 //! The thread that takes the local member out of the cluster while it blocks the others. [`protocol::rules::stall`]
 //! decides. The thread waits neither for the persistent disk nor for the observer, because both may hang.
 
-mod obstacle;
 mod sampler;
 
 use std::sync::Arc;

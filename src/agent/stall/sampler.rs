@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use galera::processlist::ProcesslistSession;
 use galera::wsrep::WsrepStatus;
 use host::processes::{ProcessHandle, ThreadActivity, disk_write_bytes, find_mariadbd};
-use host::sql::processlist::ProcesslistSession;
 use host::sql::{self, to_readable_error};
 use host::state::server_marker::ServerMarker;
 use mysql::Conn;
@@ -16,11 +16,11 @@ use mysql::prelude::Queryable;
 use nix::sys::signal::Signal;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::rules::stall::is_vote_needed;
+use protocol::rules::stall::obstacle::{ReplicationActivity, find_obstacle};
 use protocol::rules::stall::tracker::StallSample;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use protocol::types::stall::StallCause;
 
-use super::obstacle::{ReplicationActivity, find_obstacle};
 use crate::observer::disk_probe::DiskWriteProbe;
 use crate::state::AgentState;
 
@@ -143,9 +143,9 @@ impl StallSampler {
         let mut has_worked = |session: &ProcesslistSession| {
             // An applier has a new query ID for each event of a write set.
             let key = (session.id, if session.is_applier() { 0 } else { session.query_id });
-            // On a kernel without these statistics, no statement is taken for blocked.
+            // Without the thread's ID or the kernel's statistics, only a lock shows that an applier is blocked.
             let Some(current) = ThreadActivity::read(server.pid, session.os_thread_id) else {
-                return session.is_applier();
+                return session.is_applier() && !session.is_waiting_for_lock();
             };
             self.threads.insert(key, current);
             previous.get(&key).is_some_and(|earlier| current.has_worked_since(*earlier))

@@ -5,7 +5,6 @@ mod lost_holder;
 mod quorum_watch;
 pub(crate) mod requests;
 pub(crate) mod server_gate;
-mod session_grace;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,6 +21,7 @@ use host::{log, sql};
 use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
 use protocol::rules::missing_commits::lacks_commits_of;
+use protocol::rules::writer::grace::{GraceState, SessionGrace};
 use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use protocol::types::cluster_topology::Member;
 use protocol::types::epoch::EpochHistory;
@@ -32,7 +32,6 @@ use tokio::sync::watch;
 use self::lost_holder::LostHolder;
 use self::requests::WriterRequests;
 use self::server_gate::ServerGate;
-use self::session_grace::{GraceState, SessionGrace};
 use crate::state::AgentState;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -54,12 +53,15 @@ pub(crate) struct WriterHandle {
     pub(crate) status: watch::Receiver<Option<WriterStatus>>,
     pub(crate) requests: WriterRequests,
     wake: SyncSender<()>,
+    /// The instant from which the pure timers count.
+    origin: Instant,
 }
 
 impl WriterHandle {
     pub(crate) fn new() -> (WriterHandle, WriterChannels) {
         let ((publish, status), (wake, wakeups)) = (watch::channel(None), sync_channel(1));
-        (WriterHandle { status, requests: WriterRequests::default(), wake }, WriterChannels { publish, wakeups })
+        let handle = WriterHandle { status, requests: WriterRequests::default(), wake, origin: Instant::now() };
+        (handle, WriterChannels { publish, wakeups })
     }
 
     /// Makes the thread poll at once, and frequently for the next seconds.
@@ -319,9 +321,11 @@ impl WriterElection {
 
     /// Returns whether the grace period has ended. New clients are held for its last part.
     fn advance_grace(&mut self, gate: &mut ServerGate, mut grace: SessionGrace) -> Result<bool> {
-        let state = grace.advance(Instant::now(), || gate.list_transactions())?;
-        if let GraceState::Overdue(sessions) = &state {
-            gate.kill_sessions(sessions.iter().copied())?;
+        let now = self.agent.writer.origin.elapsed();
+        let sample = grace.is_sample_due(now).then(|| gate.sample_sessions()).transpose()?;
+        let state = sample.map(|sample| grace.on_sample(&sample, now));
+        if let Some(GraceState::Running { overdue }) = &state {
+            gate.kill_sessions(overdue.iter().copied())?;
         }
         self.status.awaited_rows = grace.awaited_rows();
         if grace.holds_new_clients() && self.status.phase == WriterPhase::Open {
@@ -329,7 +333,7 @@ impl WriterElection {
             self.announce_handover();
         }
         (self.grace, self.polls_fast_until) = (Some(grace), Instant::now() + FAST_POLL_PERIOD);
-        Ok(state == GraceState::Ended)
+        Ok(state == Some(GraceState::Ended))
     }
 
     fn on_closed(&mut self, reason: &str) {

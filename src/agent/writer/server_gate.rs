@@ -4,17 +4,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use galera::node_name::instance_of;
+use galera::processlist::ProcesslistSession;
 use host::config::MemberConfig;
 use host::processes::find_mariadbd;
 use host::sql::{self, LossyUtf8Column, quote_literal, to_readable_error};
 use mysql::Conn;
 use mysql::prelude::{FromRow, Queryable};
 use protocol::compatibility::{RELEASE, UnknownFormat};
+use protocol::rules::writer::grace::{OpenTransaction, SessionSample};
 use protocol::types::observation::SqlProbe;
 use protocol::types::server_process::ProcessId;
 use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
-
-use super::session_grace::OpenTransaction;
 
 /// Galera's error for a statement on a server that is outside the primary component, or rejects queries.
 const ER_UNKNOWN_COM_ERROR: u16 = 1047;
@@ -24,7 +24,7 @@ const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Time after which sessions that have not ended fail the attempt to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// See `SAMPLE_INTERVAL` in [`super::session_grace`].
+/// See `SAMPLE_INTERVAL` in [`protocol::rules::writer::grace`].
 const ROLLBACK_CHECK_INTERVAL: Duration = Duration::from_millis(150);
 /// Time for which a dropped record table stays missing. A dump that is being loaded creates the table itself and then
 /// locks it, which would deadlock with a concurrent `CREATE TABLE`.
@@ -36,22 +36,6 @@ const RECORD_VERSION: u32 = 1;
 /// An arbitrator is the only node without an address for clients.
 const VIEW_QUERY: &str = "SELECT m.node_name, m.node_uuid, w.term, w.member, w.node_uuid, w.version, w.written_by \
     FROM mysql.wsrep_cluster_members m LEFT JOIN mariadb_galera.writer w ON w.id = 1 WHERE m.node_incoming_address <> ''";
-/// A session that runs a scheduled event has the definer's name. The command is also `Connect` during a login.
-const IS_EVENT: &str = "COMMAND = 'Connect' AND DB IS NOT NULL AND USER NOT IN ('system user', 'unauthenticated user')";
-/// An earlier connection of this gate could still execute a statement that opens the server.
-const IS_EARLIER_GATE: &str = "USER = SUBSTRING_INDEX(USER(), '@', 1) AND DB = 'mariadb_galera'";
-/// The local administrator connects through the socket or the administrative port. `USER` alone does not tell, because
-/// a session that runs a stored routine is listed as its definer, with the client's port appended to the definer's host.
-const IS_ADMINISTRATOR: &str =
-    "USER = SUBSTRING_INDEX(USER(), '@', 1) AND (HOST = 'localhost' OR HOST LIKE '127.0.0.1:%')";
-/// A login on the socket is probably the administrator's. Replicas do not write.
-const IS_CLIENT: &str = "USER NOT IN ('system user', 'event_scheduler') AND COMMAND <> 'Binlog Dump' \
-    AND (USER <> 'unauthenticated user' OR HOST LIKE '%:%')";
-/// Matches the statements that Galera replicates before it executes them, after any leading comments. One that is killed
-/// between those steps fails on this member only.
-const TOTAL_ORDER_STATEMENT: &str = r"(?isx) ^ (?> \s | /\*M?!\d* | /\*.*?\*/ | (?:--|\#)[^\n]* )*+ (?:SET\s+STATEMENT\b.*?\bFOR\s+)?
-    (?: (?:CREATE|DROP)(?!\s+(?:OR\s+REPLACE\s+)?TEMPORARY) | ALTER | RENAME | TRUNCATE | OPTIMIZE | REPAIR | ANALYZE\s+TABLES?
-    | GRANT | REVOKE | SET\s+(?:PASSWORD|DEFAULT) | INSTALL | UNINSTALL ) \b";
 
 /// One connection to one `mariadbd` process.
 ///
@@ -60,6 +44,7 @@ const TOTAL_ORDER_STATEMENT: &str = r"(?isx) ^ (?> \s | /\*M?!\d* | /\*.*?\*/ | 
 pub(crate) struct ServerGate {
     connection: Conn,
     process: ProcessId,
+    admin_user: String,
     single_writer: bool,
     manages_events: bool,
     is_scheduler_on: bool,
@@ -83,6 +68,7 @@ impl ServerGate {
         let mut gate = ServerGate {
             connection,
             process: process.process_id(),
+            admin_user: server.admin_user.clone(),
             single_writer: config.single_writer,
             manages_events: config.event_scheduler,
             is_scheduler_on: false,
@@ -103,11 +89,14 @@ impl ServerGate {
         self.is_broken
     }
 
-    fn try_query<T: FromRow>(&mut self, statement: &str) -> mysql::Result<Vec<T>> {
-        let result =
-            self.connection.query_opt(statement).and_then(|rows| rows.into_iter().map(|row| Ok(row?)).collect());
+    fn run<T>(&mut self, run: impl FnOnce(&mut Conn) -> mysql::Result<T>) -> mysql::Result<T> {
+        let result = run(&mut self.connection);
         self.is_broken |= result.as_ref().is_err_and(|error| server_error_code(error).is_none());
         result
+    }
+
+    fn try_query<T: FromRow>(&mut self, statement: &str) -> mysql::Result<Vec<T>> {
+        self.run(|connection| connection.query_opt(statement)?.into_iter().map(|row| Ok(row?)).collect())
     }
 
     fn query<T: FromRow>(&mut self, statement: &str) -> Result<Vec<T>> {
@@ -226,17 +215,22 @@ impl ServerGate {
     /// Ends the sessions that may hold the lock which blocks a removed server. That includes the administrator's, except
     /// for those with which the release polls the server.
     pub(crate) fn release_locks(mut self) -> Result<()> {
-        let holders = format!("{} OR ({IS_ADMINISTRATOR} AND TIME >= 5)", affected_sessions());
-        self.without_wsrep(|gate| gate.end_sessions(&holders))
+        let may_hold_lock: SessionFilter = |session, admin| {
+            session.is_application(admin) || (session.is_local_administrator(admin) && session.seconds >= 5)
+        };
+        self.without_wsrep(|gate| gate.end_sessions(may_hold_lock))
     }
 
     /// Ends the sessions that a handover would end. The process list does not show which of them holds a lock.
     pub(crate) fn end_application_sessions(mut self) -> Result<()> {
-        self.without_wsrep(|gate| gate.end_sessions(&affected_sessions()))
+        self.without_wsrep(|gate| gate.end_sessions(ProcesslistSession::is_application))
     }
 
     fn close_locally(&mut self) -> Result<()> {
-        self.end_sessions(IS_EARLIER_GATE)?;
+        // An earlier connection of this gate could still execute a statement that opens the server.
+        self.end_sessions(|session, admin| {
+            session.user == admin && session.database.as_deref() == Some("mariadb_galera")
+        })?;
         self.is_open()?;
         self.set_event_scheduler(false)?;
         if !self.single_writer {
@@ -247,9 +241,9 @@ impl ServerGate {
         self.execute("SET GLOBAL wsrep_reject_queries = ALL")?;
         // The sessions' locks would block `read_only`. The second round ends the sessions that have connected since.
         let result = self
-            .end_sessions(&affected_sessions())
+            .end_sessions(ProcesslistSession::is_application)
             .and_then(|()| self.execute("SET GLOBAL read_only = ON"))
-            .and_then(|()| self.end_sessions(&affected_sessions()));
+            .and_then(|()| self.end_sessions(ProcesslistSession::is_application));
         if was_accepting {
             self.accept_queries()?;
         }
@@ -261,31 +255,28 @@ impl ServerGate {
         self.execute("SET GLOBAL wsrep_reject_queries = NONE")
     }
 
-    /// Kills the sessions that match `condition` now, and waits until none of them can commit. A statement in total
+    /// Kills the sessions that match `filter` now, and waits until none of them can commit. A statement in total
     /// order finishes first.
     ///
     /// A killed session still commits if its write set is waiting to be sent, as it does under flow control. So each
     /// session must have ended or be rolling back. A kill can also be lost. Measured on 10.11.19: of 373 sessions killed
     /// while committing row after row, 64 continued to write. So it is repeated for each session that is not listed as
     /// killed.
-    fn end_sessions(&mut self, condition: &str) -> Result<()> {
+    fn end_sessions(&mut self, filter: SessionFilter) -> Result<()> {
         let (started_at, mut last_id) = (Instant::now(), u64::MAX);
         let (mut rolling_back, mut rollbacks_checked_at) = (Vec::<u64>::new(), started_at);
         loop {
-            let mut sessions: Vec<(u64, bool, bool)> = self.query(&format!(
-                "SELECT ID, COMMAND = 'Killed', COALESCE(LEFT(INFO, 8192) REGEXP {}, FALSE) \
-                 FROM information_schema.PROCESSLIST WHERE ID <= {last_id} AND ID <> CONNECTION_ID() AND ({condition})",
-                quote_literal(TOTAL_ORDER_STATEMENT)
-            ))?;
-            sessions.retain(|(id, is_killed, _)| !(*is_killed && rolling_back.contains(id)));
-            let Some(newest) = sessions.iter().map(|(id, ..)| *id).max() else { return Ok(()) };
+            let mut sessions = self.list_sessions()?;
+            sessions.retain(|session| session.id <= last_id && filter(session, &self.admin_user));
+            sessions.retain(|session| !(session.is_killed() && rolling_back.contains(&session.id)));
+            let Some(newest) = sessions.iter().map(|session| session.id).max() else { return Ok(()) };
             ensure!(
                 started_at.elapsed() < CLOSE_TIMEOUT,
                 "session {newest} is still committing or changing the schema"
             );
             last_id = newest;
-            let killable = sessions.iter().filter(|(_, is_killed, is_total_order)| !is_killed && !is_total_order);
-            self.kill_sessions(killable.map(|(id, ..)| *id))?;
+            let killable = sessions.iter().filter(|session| !session.is_killed() && !session.may_be_in_total_order());
+            self.kill_sessions(killable.map(|session| session.id))?;
             std::thread::sleep(KILL_POLL_INTERVAL);
             if rollbacks_checked_at.elapsed() >= ROLLBACK_CHECK_INTERVAL {
                 rolling_back = self.query(
@@ -307,33 +298,39 @@ impl ServerGate {
         Ok(())
     }
 
-    /// Lists the transactions that a handover ends, and the administrator's statements that would keep it waiting.
-    ///
-    /// A transaction that has locked nothing has no ID, and its start time is in seconds. It is listed only if it is
-    /// old enough to be told from the session's next one.
-    pub(super) fn list_transactions(&mut self) -> Result<Vec<OpenTransaction>> {
+    fn list_sessions(&mut self) -> Result<Vec<ProcesslistSession>> {
+        self.run(sql::show_sessions).map_err(to_readable_error).context("could not list the sessions")
+    }
+
+    /// Returns what a handover waits for. None of the queries uses the temporary directory.
+    pub(super) fn sample_sessions(&mut self) -> Result<SessionSample> {
         if !self.single_writer {
-            return Ok(Vec::new());
+            return Ok(SessionSample::default());
         }
-        let rows: Vec<(u64, u64, LossyUtf8Column, u64, bool)> = self.query(&format!(
-            "SELECT ID, trx_id, CAST(trx_started AS CHAR), trx_rows_modified, NOT is_affected \
-             FROM information_schema.INNODB_TRX JOIN (SELECT ID, {} AS is_affected, \
-               {IS_ADMINISTRATOR} AND INFO IS NOT NULL AND TIME >= 1 AS is_long_statement \
-               FROM information_schema.PROCESSLIST) s ON ID = trx_mysql_thread_id \
-             WHERE IF(trx_id <> 0, is_affected OR is_long_statement, is_affected AND trx_started < NOW() - INTERVAL 1 SECOND)",
-            affected_sessions()
-        ))?;
-        let to_transaction = |(session, id, LossyUtf8Column(started), changed_rows, is_administrative)| {
-            OpenTransaction { key: (session, id, started), changed_rows, is_administrative }
+        let rows: Vec<(u64, u64, LossyUtf8Column, bool, u64)> = self.query(
+            "SELECT trx_mysql_thread_id, trx_id, CAST(trx_started AS CHAR), trx_started < NOW() - INTERVAL 1 SECOND, \
+             trx_rows_modified FROM information_schema.INNODB_TRX",
+        )?;
+        let to_transaction = |(session_id, id, LossyUtf8Column(started_at), is_old, changed_rows)| OpenTransaction {
+            session_id,
+            id,
+            started_at,
+            is_old,
+            changed_rows,
         };
-        Ok(rows.into_iter().map(to_transaction).collect())
+        Ok(SessionSample {
+            admin_user: self.admin_user.clone(),
+            transactions: rows.into_iter().map(to_transaction).collect(),
+            sessions: self.list_sessions()?,
+            table_lock_holders: self.query(
+                "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_NO_READ_WRITE'",
+            )?,
+        })
     }
 }
 
-/// Returns the condition on the process list that selects the sessions which a handover ends.
-fn affected_sessions() -> String {
-    format!("(({IS_CLIENT} AND NOT ({IS_ADMINISTRATOR})) OR ({IS_EVENT}))")
-}
+/// Selects sessions, given the name of the local administrator.
+type SessionFilter = fn(&ProcesslistSession, &str) -> bool;
 
 fn server_error_code(error: &mysql::Error) -> Option<u16> {
     match error {

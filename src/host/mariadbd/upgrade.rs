@@ -17,9 +17,9 @@ use crate::config::MemberConfig;
 use crate::mariadbd::read_server_version;
 use crate::processes::child_command::mariadb_command;
 use crate::sql::heartbeat::HEARTBEAT_DATABASE;
-use crate::sql::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
 use crate::{log, processes};
+use galera::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval between process list polls, which check the upgrade's progress and look for a blocked applier.

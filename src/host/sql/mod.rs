@@ -4,7 +4,6 @@
 pub mod admin_port;
 pub mod heartbeat;
 mod privileges;
-pub mod processlist;
 pub mod seed;
 pub mod unsupported_tables;
 pub mod view_guard;
@@ -18,13 +17,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use galera::processlist::{ProcesslistSession, StatementProgress};
 use galera::wsrep::WsrepStatus;
 use mysql::prelude::{FromValue, Queryable};
 use mysql::{Conn, OptsBuilder};
 use protocol::rules::health::LOGIN_TIMEOUT;
 use protocol::types::observation::SqlProbe;
 
-use self::processlist::{ProcesslistSession, StatementProgress};
 use crate::state::server_marker::ServerMarker;
 
 /// Timeout for each read or write on a SQL connection.
@@ -160,8 +159,8 @@ fn open_connection(options: OptsBuilder, read_timeout: Duration) -> mysql::Resul
     let options = options
         .read_timeout(Some(read_timeout))
         .write_timeout(Some(SQL_IO_TIMEOUT))
-        // Set explicitly, so that the client does not query the server for it.
-        .max_allowed_packet(Some(16 * 1024 * 1024))
+        // Set explicitly, so that the client does not query the server for it. The process list has whole statements.
+        .max_allowed_packet(Some(1 << 30))
         .prefer_socket(false)
         .init(vec![SESSION_SETTINGS]);
     Conn::new(options).inspect(|_| *last_login() = Some(Instant::now()))
@@ -341,13 +340,43 @@ pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::
     connection.query(statement)
 }
 
-/// Lists all other sessions from the process list.
+/// Lists all other sessions without using the temporary directory, which any query on `information_schema.PROCESSLIST`
+/// needs. The sessions have no query ID, thread ID or progress.
+pub fn show_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
+    /// Leaves room for the comments that tools put before a statement.
+    const MAX_STATEMENT_CHARS: usize = 8192;
+    type Text = Option<LossyUtf8Column>;
+    type SessionRow = (u64, Text, Text, Text, String, Option<i64>, Text, Text, mysql::Value);
+    let (own_id, mut sessions) = (u64::from(connection.connection_id()), Vec::new());
+    for row in connection.query_iter("SHOW FULL PROCESSLIST")? {
+        let (id, user, host, database, command, seconds, state, statement, _): SessionRow = mysql::from_row_opt(row?)?;
+        let session = ProcesslistSession {
+            id,
+            user: user.unwrap_or_default().0,
+            host: host.unwrap_or_default().0,
+            command,
+            seconds: seconds.unwrap_or_default().try_into().unwrap_or_default(),
+            state: state.unwrap_or_default().0,
+            statement_prefix: statement.unwrap_or_default().0.chars().take(MAX_STATEMENT_CHARS).collect(),
+            database: database.map(|name| name.0),
+            ..ProcesslistSession::default()
+        };
+        sessions.extend((id != own_id).then(|| session.with_corrected_state()));
+    }
+    Ok(sessions)
+}
+
+/// Lists all other sessions, with their IDs and progress but without their hosts and times. If the temporary directory is
+/// full, returns what [`show_sessions`] does.
 pub fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
     type Text = Option<LossyUtf8Column>;
     type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Text, Text, Text, u32, u32, u32);
     let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512), DB, STAGE, MAX_STAGE, FLOOR(PROGRESS) \
         FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
-    let rows: Vec<SessionRow> = connection.query(statement)?;
+    let rows: Vec<SessionRow> = match connection.query(statement) {
+        Err(mysql::Error::MySqlError(_)) => return show_sessions(connection),
+        result => result?,
+    };
     let session = |row: SessionRow| {
         let (id, query_id, user, command, os_thread_id, state, statement, database, stage, stage_count, percent) = row;
         ProcesslistSession {
@@ -360,6 +389,7 @@ pub fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSes
             statement_prefix: statement.unwrap_or_default().0,
             database: database.map(|name| name.0),
             progress: (stage_count > 0).then_some(StatementProgress { stage, stage_count, percent_of_stage: percent }),
+            ..ProcesslistSession::default()
         }
         .with_corrected_state()
     };

@@ -12,6 +12,7 @@
 //!
 //! To the bootstrap, join and writer rules a removal is a network partition, so it cannot lose a commit.
 
+pub mod obstacle;
 #[cfg(test)]
 mod tests;
 pub mod tracker;

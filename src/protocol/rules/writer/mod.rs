@@ -14,6 +14,7 @@
 //! No step depends on a clock. Only reads do: a partitioned writer cannot commit, but answers until it notices, so its
 //! successor first waits for [`WriterFacts::lost_writer_delay`]. The other delays decide which member claims first.
 
+pub mod grace;
 #[cfg(test)]
 mod tests;
 

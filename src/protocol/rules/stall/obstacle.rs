@@ -3,33 +3,33 @@
 //! One write set can take hours, during which the seqno stands still. It counts as progressing while the thread that
 //! executes it runs. A thread that spins is therefore reported, but never causes a removal.
 
-use host::sql::processlist::{ISOLATION_WAIT_STATE, ProcesslistSession};
-use protocol::types::stall::StallCause;
+use crate::types::stall::StallCause;
+use galera::processlist::{ISOLATION_WAIT_STATE, ProcesslistSession};
 
 /// Process list states of a statement that waits for its turn in Galera's total order.
 const TOTAL_ORDER_WAIT_STATES: [&str; 3] = ["Waiting for certification", ISOLATION_WAIT_STATE, "Waiting for TOI DDL"];
 
 /// What a server has been doing since the last sample.
 #[derive(Debug, Default)]
-pub(super) struct ReplicationActivity {
+pub struct ReplicationActivity {
     /// The appliers, and the sessions that are running a statement.
-    pub(super) sessions: Vec<ProcesslistSession>,
+    pub sessions: Vec<ProcesslistSession>,
     /// IDs of the sessions whose threads have worked on one statement or write set.
-    pub(super) working: Vec<u64>,
-    pub(super) row_lock_waiters: Vec<u64>,
+    pub working: Vec<u64>,
+    pub row_lock_waiters: Vec<u64>,
     /// Whether the server has write sets to apply.
-    pub(super) is_behind: bool,
-    pub(super) is_ddl_in_progress: bool,
-    pub(super) is_writer: bool,
+    pub is_behind: bool,
+    pub is_ddl_in_progress: bool,
+    pub is_writer: bool,
     /// Whether the member has left the cluster, but has not applied that view yet.
-    pub(super) is_draining_queue: bool,
+    pub is_draining_queue: bool,
     /// Whether the backup job or an SST is copying the data. Each has its own timeout.
-    pub(super) is_being_copied: bool,
-    pub(super) has_disk_writes: bool,
+    pub is_being_copied: bool,
+    pub has_disk_writes: bool,
 }
 
 /// Returns what the next commit waits for, or `None` if no write is waiting.
-pub(super) fn find_obstacle(activity: &ReplicationActivity) -> Option<StallCause> {
+pub fn find_obstacle(activity: &ReplicationActivity) -> Option<StallCause> {
     let sessions = || activity.sessions.iter();
     let is_ordered_ddl = |s: &ProcesslistSession| activity.is_ddl_in_progress && s.is_ddl();
     let replicating = || sessions().filter(|s| s.is_applier() || is_ordered_ddl(s));
@@ -66,8 +66,8 @@ fn is_write_behind_backup_lock(session: &ProcesslistSession) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use galera::processlist::{METADATA_LOCK_WAIT_STATE, SYSTEM_USER};
     use galera::table_test::check_all_rows;
-    use host::sql::processlist::{METADATA_LOCK_WAIT_STATE, SYSTEM_USER};
 
     use super::*;
 

@@ -6,7 +6,7 @@ pub const ISOLATION_WAIT_STATE: &str = "Waiting to execute in isolation";
 pub const METADATA_LOCK_WAIT_STATE: &str = "Waiting for table metadata lock";
 
 /// Leading keywords of statements that Galera replicates with total order isolation (TOI).
-const TOI_STATEMENT_PREFIXES: [&str; 11] = [
+const TOI_STATEMENT_PREFIXES: [&str; 14] = [
     "ALTER",
     "CREATE",
     "DROP",
@@ -18,6 +18,9 @@ const TOI_STATEMENT_PREFIXES: [&str; 11] = [
     "GRANT",
     "REVOKE",
     "SET PASSWORD",
+    "SET DEFAULT",
+    "INSTALL",
+    "UNINSTALL",
 ];
 
 /// Leading keywords of DDL on temporary tables, which looks like TOI DDL but is not replicated.
@@ -26,21 +29,25 @@ const TEMPORARY_DDL_PREFIXES: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLAC
 /// User name of the server's own threads, including Galera appliers, in the process list.
 pub const SYSTEM_USER: &str = "system user";
 
-/// One row of `information_schema.PROCESSLIST`.
+/// One row of the process list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProcesslistSession {
     /// Connection ID. Later connections have higher IDs.
     pub id: u64,
-    /// ID of the session's current statement.
+    /// ID of the session's current statement; 0 if it is not known.
     pub query_id: u64,
     pub user: String,
+    /// `localhost` for the socket, and otherwise the address and port.
+    pub host: String,
     /// The `COMMAND` column, such as `Query` or `Sleep`.
     pub command: String,
-    /// The kernel's ID of the session's thread.
+    /// Seconds for which the session has been running its statement, or has been idle.
+    pub seconds: u64,
+    /// The kernel's ID of the session's thread; 0 if it is not known.
     pub os_thread_id: u64,
     /// The `STATE` column, such as `Waiting for table metadata lock`.
     pub state: String,
-    /// The first 512 characters of the current statement.
+    /// The start of the current statement.
     pub statement_prefix: String,
     /// The session's default database.
     pub database: Option<String>,
@@ -99,10 +106,53 @@ impl ProcesslistSession {
         Some(name.replace('`', ""))
     }
 
+    fn words(&self) -> impl Iterator<Item = &str> {
+        self.statement().split(|c: char| !c.is_ascii_alphabetic() && c != '_').filter(|word| !word.is_empty())
+    }
+
+    fn starts_with_any(&self, prefixes: &[&str]) -> bool {
+        let words = self.words().take(4).collect::<Vec<_>>().join(" ").to_ascii_uppercase();
+        prefixes.iter().any(|prefix| words.starts_with(prefix))
+    }
+
     pub fn is_ddl(&self) -> bool {
-        let words = self.leading_keywords(4);
-        let has_prefix = |prefix: &&str| words.starts_with(prefix);
-        TOI_STATEMENT_PREFIXES.iter().any(has_prefix) && !TEMPORARY_DDL_PREFIXES.iter().any(has_prefix)
+        self.starts_with_any(&TOI_STATEMENT_PREFIXES) && !self.starts_with_any(&TEMPORARY_DDL_PREFIXES)
+    }
+
+    /// Returns whether the session may be running a statement that Galera replicates before it executes it. One that is
+    /// killed between those steps fails on this member only.
+    ///
+    /// `CREATE TABLE ... SELECT` is an ordinary transaction. A `CREATE TABLE` that only contains the word `SELECT` is told
+    /// from it by time: it does not work for a second.
+    pub fn may_be_in_total_order(&self) -> bool {
+        let copies_rows = self.starts_with_any(&["CREATE TABLE", "CREATE OR REPLACE TABLE"])
+            && self.words().any(|word| word.eq_ignore_ascii_case("SELECT"));
+        let is_working = self.seconds >= 1 && !self.is_waiting();
+        // The server lists no statement for a session that is `Busy`.
+        self.command == "Busy" || (self.is_ddl() && !(copies_rows && is_working))
+    }
+
+    pub fn is_killed(&self) -> bool {
+        self.command == "Killed"
+    }
+
+    /// Returns whether `admin_user` has logged in through the socket or the administrative port. The user alone does not
+    /// tell: a session that runs a stored routine is listed as its definer, with the client's port after the definer's host.
+    pub fn is_local_administrator(&self, admin_user: &str) -> bool {
+        self.user == admin_user && (self.host == "localhost" || self.host.starts_with("127.0.0.1:"))
+    }
+
+    /// Returns whether the session belongs to an application or a scheduled event, and so ends when the writer changes.
+    pub fn is_application(&self, admin_user: &str) -> bool {
+        match (self.user.as_str(), self.command.as_str()) {
+            // Replicas do not write.
+            (SYSTEM_USER | "event_scheduler", _) | (_, "Binlog Dump") => false,
+            // A login on the socket is probably the administrator's.
+            ("unauthenticated user", _) => self.host.contains(':'),
+            // A scheduled event has its definer's name. The command is also `Connect` during a login.
+            (_, "Connect") if self.database.is_some() => true,
+            _ => !self.is_local_administrator(admin_user),
+        }
     }
 
     pub fn is_waiting(&self) -> bool {
@@ -182,7 +232,7 @@ pub fn is_user_session_progressing(
 
 #[cfg(test)]
 mod tests {
-    use galera::table_test::check_all_rows;
+    use crate::table_test::check_all_rows;
 
     use super::*;
 
@@ -217,6 +267,47 @@ mod tests {
             let is_ddl = |statement| session(1, "app", "Query", "", &format!("{prefix}{statement}")).is_ddl();
             assert_eq!(["ALTER TABLE t", "CREATE TEMPORARY TABLE t", "SELECT 1"].map(is_ddl), [true, false, false]);
         }
+    }
+
+    #[test]
+    fn only_statements_in_total_order_are_spared() {
+        let copy = "CREATE TABLE t AS SELECT * FROM u";
+        let rows = [
+            ("ALTER TABLE t FORCE", 9, "altering table", true),
+            ("TRUNCATE`t`", 0, "", true),
+            ("SET DEFAULT ROLE r", 0, "", true),
+            ("CREATE VIEW v AS SELECT 1", 9, "", true),
+            ("CREATE TABLE t (select_count INT)", 9, "creating table", true),
+            (copy, 0, "Sending data", true),
+            (copy, 9, ISOLATION_WAIT_STATE, true),
+            (copy, 1, "Sending data", false),
+            ("CREATE TEMPORARY TABLE t (c INT)", 0, "", false),
+            ("UPDATE t SET c = 1", 0, "", false),
+        ];
+        check_all_rows(rows, |(statement, seconds, state, expected)| {
+            let session = ProcesslistSession { seconds, ..session(7, "app", "Query", state, statement) };
+            assert_eq!(session.may_be_in_total_order(), expected, "{statement}");
+        });
+    }
+
+    #[test]
+    fn applications_are_told_from_the_administrator_and_the_server() {
+        let rows = [
+            ("app", "10.0.0.1:4000", "Sleep", true, "a client"),
+            ("vcap", "localhost:4000", "Query", true, "a client in a routine of the administrator"),
+            ("vcap", "localhost", "Connect", true, "a scheduled event"),
+            ("unauthenticated user", "10.0.0.1:4000", "Connect", true, "a login"),
+            ("unauthenticated user", "localhost", "Connect", false, "a login on the socket"),
+            ("vcap", "localhost", "Query", false, "the socket"),
+            ("vcap", "127.0.0.1:4000", "Query", false, "the administrative port"),
+            ("app", "10.0.0.1:4000", "Binlog Dump", false, "a replica"),
+            (SYSTEM_USER, "", "Connect", false, "an applier"),
+        ];
+        check_all_rows(rows, |(user, host, command, expected, case)| {
+            let (host, database) = (host.into(), Some("shop".into()));
+            let session = ProcesslistSession { host, database, ..session(7, user, command, "", "") };
+            assert_eq!(session.is_application("vcap"), expected, "{case}");
+        });
     }
 
     #[test]

@@ -17,6 +17,7 @@
 mod causal_read;
 mod cluster_poller;
 pub mod config;
+mod failure_log;
 pub mod http;
 pub mod last_known_good;
 mod maintenance;

@@ -16,6 +16,7 @@ use serde_json::json;
 use tokio::sync::watch;
 
 use self::sampler::StallSampler;
+use crate::failure_log::FailureLog;
 use crate::observer::disk_probe::DiskWriteProbe;
 use crate::state::AgentState;
 use crate::writer::server_gate::ServerGate;
@@ -67,32 +68,34 @@ struct StallWatchdog {
 
 impl StallWatchdog {
     fn run(mut self) {
-        let mut last_failure = None;
+        let mut failures = FailureLog::of_stall();
         loop {
-            let failure = self.poll().err().map(|error| format!("{error:#}"));
-            if let Some(reason) = failure.clone().filter(|_| failure != last_failure) {
-                self.agent.report(move |_| log::warn("stall.step_failed", &[("reason", &reason)]));
-            }
-            last_failure = failure;
+            failures.check(self.poll());
             std::thread::sleep(SAMPLE_INTERVAL);
         }
     }
 
     fn poll(&mut self) -> Result<()> {
-        let Some(sample) = self.sampler.sample()? else {
-            self.tracker.on_server_down(self.origin.elapsed());
-            self.publish_stall();
-            return Ok(());
-        };
-        let command = self.tracker.on_sample(&sample, self.origin.elapsed());
-        match command.zip(self.publish_stall()) {
-            None => Ok(()),
-            Some((StallCommand::CheckRemoval, stall)) => self.leave_if_allowed(&sample, &stall),
-            Some((StallCommand::RestartServer | StallCommand::EndReaderSessions, _))
-                if self.agent.is_in_maintenance() =>
-            {
+        match self.sampler.sample() {
+            Ok(Some(sample)) => self.on_sample(&sample),
+            Ok(None) => {
+                self.tracker.on_server_down(self.origin.elapsed());
+                self.publish_stall();
                 Ok(())
             }
+            // The tracker keeps its state. But the fault that fails the queries may be what keeps a writer from closing.
+            Err(error) => match self.sampler.sample_without_server() {
+                sample if sample.overdue_handover.is_some() => self.on_sample(&sample).and(Err(error)),
+                _ => Err(error),
+            },
+        }
+    }
+
+    fn on_sample(&mut self, sample: &StallSample) -> Result<()> {
+        let command = self.tracker.on_sample(sample, self.origin.elapsed());
+        match command.zip(self.publish_stall()) {
+            None => Ok(()),
+            Some((StallCommand::CheckRemoval, stall)) => self.leave_if_allowed(sample, &stall),
             Some((StallCommand::EndReaderSessions, stall)) => self.end_reader_sessions(stall.cause.to_string()),
             Some((StallCommand::RestartServer, _)) => self.kill_server("ending its sessions did not unblock it".into()),
             Some((StallCommand::Rejoin, _)) => {

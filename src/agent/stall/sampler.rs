@@ -17,16 +17,15 @@ use nix::sys::signal::Signal;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::rules::stall::is_vote_needed;
 use protocol::rules::stall::obstacle::{ReplicationActivity, find_obstacle};
+use protocol::rules::stall::progress::{EvidentObstacle, ProgressMeter, ServerReading, highest_peer_seqno, is_behind};
 use protocol::rules::stall::tracker::StallSample;
-use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
+use protocol::types::observation::{Observation, SqlProbe};
 use protocol::types::stall::StallCause;
 
 use crate::observer::disk_probe::DiskWriteProbe;
 use crate::state::AgentState;
 
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Bytes written between two samples from which the server counts as working. Monitoring and logging write less.
-const WORK_BYTES: u64 = 1 << 20;
 
 /// Keeps one connection to the server, so that slow logins do not look like a stall.
 pub(super) struct StallSampler {
@@ -34,9 +33,7 @@ pub(super) struct StallSampler {
     disk_probe: Arc<DiskWriteProbe>,
     server: Option<ProcessHandle>,
     connection: Option<Conn>,
-    own_seqno: Option<u64>,
-    peer_seqno: Option<u64>,
-    written_bytes: u64,
+    meter: ProgressMeter,
     /// By session ID and query ID.
     threads: BTreeMap<(u64, u64), ThreadActivity>,
 }
@@ -44,16 +41,7 @@ pub(super) struct StallSampler {
 impl StallSampler {
     pub(super) fn new(agent: Arc<AgentState>, disk_probe: Arc<DiskWriteProbe>) -> StallSampler {
         let threads = BTreeMap::new();
-        StallSampler {
-            agent,
-            disk_probe,
-            server: None,
-            connection: None,
-            own_seqno: None,
-            peer_seqno: None,
-            written_bytes: 0,
-            threads,
-        }
+        StallSampler { agent, disk_probe, server: None, connection: None, meter: ProgressMeter::default(), threads }
     }
 
     /// Returns `None` if the server is down, starting or shutting down.
@@ -80,44 +68,56 @@ impl StallSampler {
                 _ => return Err(to_readable_error(error)),
             },
         };
-        let wsrep = wsrep.map(|wsrep| wsrep.with_self_isolation(self.marker().is_set()));
-        let disk_obstacle = match observation.is_some_and(|o| o.monitoring.host.is_disk_full()) {
-            true => Some(StallCause::DiskFull),
-            false => self.disk_probe.poll(&config.paths.state_dir).error.map(StallCause::DiskFault),
+        let poll = agent.latest_cluster_poll();
+        let peers = poll.as_ref().map_or(&[][..], |poll| &poll.peers);
+        let reading = ServerReading {
+            wsrep: wsrep.map(|wsrep| wsrep.with_self_isolation(self.marker().is_set())),
+            disk_fault: match observation.is_some_and(|o| o.monitoring.host.is_disk_full()) {
+                true => Some(StallCause::DiskFull),
+                false => self.disk_probe.poll(&config.paths.state_dir).error.map(StallCause::DiskFault),
+            },
+            peer_seqno: highest_peer_seqno(peers),
+            written_bytes: disk_write_bytes(server.pid),
+            is_removed: agent.stall.borrow().is_removed(),
         };
-        let (peer_seqno, written_bytes) = (self.highest_peer_seqno(), disk_write_bytes(server.pid));
-        let have_peers_committed = std::mem::replace(&mut self.peer_seqno, peer_seqno) != peer_seqno;
-        let has_disk_writes =
-            written_bytes.abs_diff(std::mem::replace(&mut self.written_bytes, written_bytes)) >= WORK_BYTES;
-        let has_committed = match &wsrep {
-            Some(wsrep) => std::mem::replace(&mut self.own_seqno, wsrep.last_committed) != wsrep.last_committed,
-            // A server that is too busy to answer may still commit.
-            None => have_peers_committed && disk_obstacle.is_none() && !agent.stall.borrow().is_removed(),
-        };
-        let is_writer = config.single_writer && agent.writer.may_be_open();
-        let obstacle = match &wsrep {
-            _ if disk_obstacle.is_some() => disk_obstacle,
-            None if has_disk_writes => Some(StallCause::LongStatement("a statement is still running".into())),
-            None => Some(StallCause::Unresponsive),
-            Some(_) if has_committed => None,
-            // A joiner blocks no one. Reading the process list writes a temporary table, which the supervisor would take
-            // for progress of the state transfer.
-            Some(wsrep) if !wsrep.ready && !wsrep.is_self_isolated => None,
-            // Without the process list, a long statement cannot be told from a blocked one.
-            Some(wsrep) => self.read_activity(server, wsrep).ok().and_then(|activity| {
+        let (progress, known) = (self.meter.on_reading(&reading), self.sample_without_server());
+        let obstacle = match (progress.obstacle, &reading.wsrep) {
+            (EvidentObstacle::Found(cause), _) => Some(cause),
+            (EvidentObstacle::InProcessList, Some(wsrep)) => {
+                let activity = self.read_activity(server, is_behind(wsrep, peers));
                 find_obstacle(&ReplicationActivity {
-                    is_ddl_in_progress: observation.is_some_and(|o| o.disk.is_ddl_in_progress()),
+                    is_ddl_in_progress: known.is_ddl_in_progress,
                     is_being_copied: observation.is_some_and(is_being_copied),
                     is_draining_queue: wsrep.is_self_isolated && wsrep.ready,
-                    is_writer,
-                    has_disk_writes,
-                    ..activity
+                    is_writer: known.is_writer,
+                    has_disk_writes: progress.has_disk_writes,
+                    ..activity.map_err(to_readable_error).context("could not read the process list")?
                 })
-            }),
+            }
+            (EvidentObstacle::Nothing | EvidentObstacle::InProcessList, _) => None,
         };
-        let is_needed = agent.latest_cluster_poll().is_some_and(|poll| is_vote_needed(&config.instance, &poll.peers));
-        let is_standby = config.single_writer && !is_writer;
-        Ok(Some(StallSample { wsrep, is_writer, is_standby, has_committed, obstacle, is_needed }))
+        let is_needed = is_vote_needed(&config.instance, peers);
+        Ok(Some(StallSample {
+            wsrep: reading.wsrep,
+            has_committed: progress.has_committed,
+            obstacle,
+            is_needed,
+            ..known
+        }))
+    }
+
+    /// Returns a sample with only the facts for which the server is not queried.
+    pub(super) fn sample_without_server(&self) -> StallSample {
+        let (agent, single_writer) = (&self.agent, self.agent.member_config.single_writer);
+        let is_writer = single_writer && agent.writer.may_be_open();
+        StallSample {
+            is_writer,
+            is_standby: single_writer && !is_writer,
+            overdue_handover: agent.writer.overdue_handover().filter(|_| single_writer),
+            is_ddl_in_progress: agent.snapshot_of_any_age().is_some_and(|s| s.observation.disk.is_ddl_in_progress()),
+            in_maintenance: agent.is_in_maintenance(),
+            ..StallSample::default()
+        }
     }
 
     fn observed_status(&self) -> Option<WsrepStatus> {
@@ -125,15 +125,7 @@ impl StallSampler {
         snapshot.observation.wsrep.clone()
     }
 
-    /// The value is up to ten seconds old.
-    fn highest_peer_seqno(&self) -> Option<u64> {
-        let poll = self.agent.latest_cluster_poll()?;
-        let statuses = poll.peers.iter().filter_map(PeerStatus::observation).filter_map(|o| o.wsrep.as_ref());
-        statuses.filter(|wsrep| wsrep.is_primary()).filter_map(|wsrep| wsrep.last_committed).max()
-    }
-
-    fn read_activity(&mut self, server: ProcessHandle, wsrep: &WsrepStatus) -> mysql::Result<ReplicationActivity> {
-        let is_behind = wsrep.local_recv_queue > 0 || self.lags_peer_in_view(wsrep);
+    fn read_activity(&mut self, server: ProcessHandle, is_behind: bool) -> mysql::Result<ReplicationActivity> {
         let mut sessions = self.query(sql::query_sessions)?;
         sessions.retain(|session| session.is_applier() || session.command != "Sleep");
         let row_lock_query =
@@ -152,13 +144,6 @@ impl StallSampler {
         };
         let working = sessions.iter().filter(|session| has_worked(session)).map(|session| session.id).collect();
         Ok(ReplicationActivity { sessions, working, row_lock_waiters, is_behind, ..ReplicationActivity::default() })
-    }
-
-    /// The writer's own commits do not pass through its receive queue, so only its peers show that they are stuck.
-    fn lags_peer_in_view(&self, own: &WsrepStatus) -> bool {
-        let Some(poll) = self.agent.latest_cluster_poll().filter(|_| own.is_primary()) else { return false };
-        let mut statuses = poll.peers.iter().filter_map(PeerStatus::observation).filter_map(|o| o.wsrep.as_ref());
-        statuses.any(|peer| peer.is_same_view(own) == Some(true) && peer.last_committed > own.last_committed)
     }
 
     fn marker(&self) -> ServerMarker {

@@ -12,6 +12,7 @@ use host::mariadbd::eviction::is_crash_recorded;
 use protocol::types::writer::{ViewNode, WriterPhase};
 
 use super::FAST_POLL_INTERVAL;
+use crate::failure_log::FailureLog;
 
 pub(super) struct LostHolder {
     pub(super) node: ViewNode,
@@ -23,7 +24,7 @@ impl LostHolder {
     pub(super) fn watch(config: &MemberConfig, client: &AgentClient, node: &ViewNode) -> Result<LostHolder> {
         let has_crashed = node.uuid.parse().map_or(Ok(false), |uuid| is_crash_recorded(config, uuid));
         // Without the record of a crash, the successor only waits for longer.
-        let is_closed = Arc::new(AtomicBool::new(has_crashed.unwrap_or(false)));
+        let is_closed = Arc::new(AtomicBool::new(FailureLog::of_writer().check(has_crashed) == Some(true)));
         let (shared, client, started_at) = (Arc::clone(&is_closed), client.clone(), Instant::now());
         if let Some((member, delay)) = config.cluster.member(&node.name).cloned().zip(config.timeouts.lost_writer) {
             let poll = move || {

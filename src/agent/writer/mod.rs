@@ -6,22 +6,21 @@ mod quorum_watch;
 pub(crate) mod requests;
 pub(crate) mod server_gate;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
-use galera::wsrep::WsrepLocalState;
-use host::agent_api::client::{AgentClient, block_on};
+use anyhow::{Context, Result, anyhow, ensure};
+use host::agent_api::client::{AgentClient, block_on, describe_error};
 use host::agent_api::routes::{self, AcceptedResponse, WriterStatusResponse};
 use host::config::MemberConfig;
 use host::state::server_marker::ServerMarker;
 use host::{log, sql};
-use protocol::rules::data_rank::data_rank;
-use protocol::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
-use protocol::rules::missing_commits::lacks_commits_of;
+use protocol::rules::health::MemberHealth;
+use protocol::rules::writer::candidacy::{CandidacyFacts, evaluate_candidacy};
 use protocol::rules::writer::grace::{GraceState, SessionGrace};
+use protocol::rules::writer::handover::{HandoverFacts, HandoverTracker};
 use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use protocol::types::cluster_topology::Member;
 use protocol::types::epoch::EpochHistory;
@@ -30,8 +29,9 @@ use serde_json::json;
 use tokio::sync::watch;
 
 use self::lost_holder::LostHolder;
-use self::requests::WriterRequests;
+use self::requests::{DrainRequest, WriterRequests};
 use self::server_gate::ServerGate;
+use crate::failure_log::FailureLog;
 use crate::state::AgentState;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -41,10 +41,6 @@ const FAST_POLL_PERIOD: Duration = Duration::from_secs(3);
 /// Interval at which a standby asks its peers whether the writer has closed, in case the announcement was lost.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Time for which the writer must fail its health check before it hands over.
-const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
-/// Time for which a writer serves again after no member took the role from it. Each attempt disconnects the clients.
-const HANDOVER_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The rest of the agent's view of the writer thread.
 #[derive(Debug)]
@@ -53,6 +49,8 @@ pub(crate) struct WriterHandle {
     pub(crate) status: watch::Receiver<Option<WriterStatus>>,
     pub(crate) requests: WriterRequests,
     wake: SyncSender<()>,
+    /// Shared, so that a handover becomes overdue even while the thread waits for the server.
+    handover: Mutex<HandoverTracker>,
     /// The instant from which the pure timers count.
     origin: Instant,
 }
@@ -60,7 +58,13 @@ pub(crate) struct WriterHandle {
 impl WriterHandle {
     pub(crate) fn new() -> (WriterHandle, WriterChannels) {
         let ((publish, status), (wake, wakeups)) = (watch::channel(None), sync_channel(1));
-        let handle = WriterHandle { status, requests: WriterRequests::default(), wake, origin: Instant::now() };
+        let handle = WriterHandle {
+            status,
+            requests: WriterRequests::default(),
+            wake,
+            handover: Mutex::default(),
+            origin: Instant::now(),
+        };
         (handle, WriterChannels { publish, wakeups })
     }
 
@@ -68,6 +72,15 @@ impl WriterHandle {
     pub(crate) fn expect_change(&self) {
         // If the channel is full, a wakeup is already pending.
         let _ = self.wake.try_send(());
+    }
+
+    fn handover(&self) -> MutexGuard<'_, HandoverTracker> {
+        self.handover.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the fault for which this member should have handed over the role by now.
+    pub(crate) fn overdue_handover(&self) -> Option<HandoverReason> {
+        self.handover().overdue(self.origin.elapsed())
     }
 
     pub(crate) fn may_be_open(&self) -> bool {
@@ -100,8 +113,7 @@ pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::i
         peer_histories: None,
         grace: None,
         vacant_since: None,
-        unhealthy_since: None,
-        handover_failed_at: None,
+        peer_poll_failures: FailureLog::of_writer(),
         peers_due_at: Instant::now(),
         polls_fast_until: Instant::now(),
     };
@@ -121,24 +133,18 @@ struct WriterElection {
     /// The grace period of the handover in progress.
     grace: Option<SessionGrace>,
     vacant_since: Option<Instant>,
-    unhealthy_since: Option<Instant>,
-    handover_failed_at: Option<Instant>,
+    peer_poll_failures: FailureLog,
     peers_due_at: Instant,
     polls_fast_until: Instant,
 }
 
 impl WriterElection {
     fn run(mut self, wakeups: &Receiver<()>) {
-        let (mut gate, mut last_failure) = (None, None);
+        let (mut gate, mut failures) = (None, FailureLog::of_writer());
         loop {
-            let failure = self.poll(&mut gate).err().map(|error| format!("{error:#}"));
+            let result = self.poll(&mut gate);
             self.publish_status();
-            if let Some(reason) = failure.as_ref().filter(|_| failure != last_failure) {
-                let reason = reason.clone();
-                self.agent.report(move |_| log::warn("writer.step_failed", &[("reason", &reason)]));
-            }
-            let is_fast = failure.is_none() && Instant::now() < self.polls_fast_until;
-            last_failure = failure;
+            let is_fast = failures.check(result).is_some() && Instant::now() < self.polls_fast_until;
             match wakeups.recv_timeout(if is_fast { FAST_POLL_INTERVAL } else { POLL_INTERVAL }) {
                 Ok(()) => self.polls_fast_until = Instant::now() + FAST_POLL_PERIOD,
                 Err(RecvTimeoutError::Timeout) => {}
@@ -151,17 +157,30 @@ impl WriterElection {
         &self.agent.member_config
     }
 
+    fn now(&self) -> Duration {
+        self.agent.writer.origin.elapsed()
+    }
+
     /// Reads the facts, and runs the action that the rule decides. `kept_gate` holds the SQL connection between polls.
     fn poll(&mut self, kept_gate: &mut Option<ServerGate>) -> Result<()> {
         self.status.proxy_contact = self.agent.writer.requests.proxy_contact();
-        let result = self.connect(kept_gate).and_then(|gate| gate.map_or(Ok(()), |gate| self.poll_server(gate)));
-        // A server that has exited is closed, and its next start is too.
-        if kept_gate.take_if(|gate| gate.is_broken()).is_some() || kept_gate.is_none() {
+        let (health, request) = (self.agent.health(), self.agent.writer.requests.drain_request());
+        let handover_reason = self.handover_reason(&health, request.is_some());
+        let result = self
+            .connect(kept_gate)
+            .and_then(|gate| gate.map_or(Ok(()), |gate| self.poll_server(gate, &health, request, handover_reason)));
+        if result.is_err() {
+            self.agent.writer.handover().on_attempt(self.now());
+        }
+        let is_connection_lost = kept_gate.take_if(|gate| gate.is_broken()).is_some();
+        if kept_gate.is_none() {
             (self.status.candidacy, self.peer_histories) = (None, None);
+            // A server that has exited is closed, and its next start is too.
             if !self.marker.is_set() {
                 (self.status.term, self.status.holder) = (None, None);
                 self.on_closed("mariadbd has exited");
-                return Ok(());
+                // Unless the server has exited, the next attempt to connect reports the fault.
+                return if is_connection_lost { Ok(()) } else { result };
             }
             // The lost connection may still execute the statement that opens the server. Closing ends that session.
             if self.status.phase == WriterPhase::Opening {
@@ -182,17 +201,21 @@ impl WriterElection {
         Ok(kept_gate.as_mut())
     }
 
-    fn poll_server(&mut self, gate: &mut ServerGate) -> Result<()> {
+    fn poll_server(
+        &mut self,
+        gate: &mut ServerGate,
+        health: &MemberHealth,
+        request: Option<DrainRequest>,
+        handover_reason: Option<HandoverReason>,
+    ) -> Result<()> {
         // The server may be too blocked to apply its loss of quorum.
         let is_outside = self.agent.stall.borrow().is_removed() || self.has_lost_quorum.load(Ordering::Relaxed);
         let (is_server_open, view) = (gate.is_open()?, if is_outside { None } else { gate.read_view()? });
         let is_lost_holder_closed = self.watch_lost_holder(view.as_ref())?;
         let (agent, has_marker) = (Arc::clone(&self.agent), self.marker.is_set());
-        let (health, request) = (agent.health(), agent.writer.requests.drain_request());
         self.set_view(view.as_ref());
         self.update_peer_histories(view.is_some(), has_marker);
-        self.status.candidacy = self.candidacy(&health, request.is_some()).filter(|_| view.is_some());
-        let handover_reason = self.handover_reason(&health, request.is_some());
+        self.status.candidacy = self.candidacy(health, request.is_some()).filter(|_| view.is_some());
         let peers = view.as_ref().map(|view| self.poll_peers_if_needed(view, handover_reason)).unwrap_or_default();
         let named_successor = request.as_ref().and_then(|request| request.successor.clone());
         let own_successor = if has_marker { named_successor } else { self.status.successor.clone() };
@@ -220,6 +243,9 @@ impl WriterElection {
         self.status.awaited_rows = 0;
         let closing_reason = match &action {
             WriterAction::StayOpen => {
+                if handover_reason.is_some() {
+                    agent.writer.handover().on_handover_refused();
+                }
                 (self.status.phase, self.status.successor) = (WriterPhase::Open, None);
                 return self.stay_open(gate);
             }
@@ -231,6 +257,7 @@ impl WriterElection {
                 let period = request.filter(|_| *reason == HandoverReason::Requested).map(|request| request.grace);
                 let grace = grace.unwrap_or_else(|| SessionGrace::new(period));
                 self.status.successor.clone_from(successor);
+                agent.writer.handover().on_attempt(self.now());
                 if !self.advance_grace(gate, grace)? {
                     return Ok(());
                 }
@@ -240,7 +267,14 @@ impl WriterElection {
             WriterAction::Close => "the member does not hold the role".to_owned(),
             WriterAction::Claim { .. } => String::new(),
         };
-        action.steps().iter().try_for_each(|step| self.run_step(*step, gate, view.as_ref(), &closing_reason))
+        let result =
+            action.steps().iter().try_for_each(|step| self.run_step(*step, gate, view.as_ref(), &closing_reason));
+        if result.is_err() && matches!(action, WriterAction::HandOver { .. }) {
+            // The next attempt starts with a new grace period.
+            self.grace = None;
+            agent.writer.handover().on_attempt_failed(self.now());
+        }
+        result
     }
 
     /// Returns whether the view has lost its holder, and that server is known to have closed.
@@ -294,7 +328,9 @@ impl WriterElection {
             }
             WriterStep::OpenServer => {
                 gate.open()?;
-                self.handover_failed_at = self.status.successor.take().map(|_| Instant::now());
+                if self.status.successor.take().is_some() {
+                    self.agent.writer.handover().on_attempt_failed(self.now());
+                }
                 self.set_phase(WriterPhase::Open);
                 let (term, record) = (claimed_view()?.term() + 1, claimed_view()?.record.clone());
                 let previous = record.map_or("none".into(), |record| record.holder.name);
@@ -321,7 +357,7 @@ impl WriterElection {
 
     /// Returns whether the grace period has ended. New clients are held for its last part.
     fn advance_grace(&mut self, gate: &mut ServerGate, mut grace: SessionGrace) -> Result<bool> {
-        let now = self.agent.writer.origin.elapsed();
+        let now = self.now();
         let sample = grace.is_sample_due(now).then(|| gate.sample_sessions()).transpose()?;
         let state = sample.map(|sample| grace.on_sample(&sample, now));
         if let Some(GraceState::Running { overdue }) = &state {
@@ -385,43 +421,31 @@ impl WriterElection {
     }
 
     fn candidacy(&self, health: &MemberHealth, is_draining: bool) -> Option<Candidacy> {
-        let snapshot = self.agent.latest_snapshot().filter(|_| health.healthy)?;
-        let own = &snapshot.observation;
+        let snapshot = self.agent.latest_snapshot()?;
         // The periodic poll covers a peer that did not answer when this member became primary.
         let poll = self.agent.latest_cluster_poll();
         let polled = poll.iter().flat_map(|poll| &poll.peers).filter_map(|peer| peer.observation());
-        let reported = polled.chain([own]).map(|observation| &observation.member_state.epoch_history);
-        let mut histories = self.peer_histories.iter().flatten().chain(reported);
-        if histories.any(|known| lacks_commits_of(own, known)) {
-            return None;
-        }
-        let is_reached = matches!(self.status.proxy_contact, ProxyContact::Lasting | ProxyContact::New);
-        Some(Candidacy {
+        let reported = polled.map(|observation| &observation.member_state.epoch_history);
+        evaluate_candidacy(&CandidacyFacts {
+            own: &snapshot.observation,
+            health,
+            peer_histories: &self.peer_histories.iter().flatten().chain(reported).collect::<Vec<_>>(),
             is_draining,
-            is_last_resort: health.state.is_write_impaired() || health.state == HealthState::OutOfRotation,
-            is_unreached_by_proxies: !is_reached,
-            data_rank: data_rank(&snapshot.observation),
-            is_donor: snapshot.observation.wsrep.as_ref()?.local_state != WsrepLocalState::Synced,
+            proxy_contact: self.status.proxy_contact,
+            is_handover_overdue: self.agent.writer.overdue_handover().is_some(),
         })
     }
 
-    fn handover_reason(&mut self, health: &MemberHealth, is_draining: bool) -> Option<HandoverReason> {
-        self.unhealthy_since = (!health.healthy).then(|| self.unhealthy_since.unwrap_or_else(Instant::now));
-        let is_slow = matches!(health.state, HealthState::Unresponsive | HealthState::Unreachable);
-        let refuses_logins = sql::time_since_last_login().is_some_and(|waited| waited >= LOGIN_TIMEOUT);
-        let delay = if is_slow && !refuses_logins { LOGIN_TIMEOUT } else { UNHEALTHY_DELAY };
-        if health.state == HealthState::Stopping {
-            Some(HandoverReason::Stopping)
-        } else if health.healthy && self.handover_failed_at.is_some_and(|at| at.elapsed() < HANDOVER_RETRY_DELAY) {
-            None
-        } else if is_draining {
-            Some(HandoverReason::Requested)
-        } else if self.unhealthy_since.is_some_and(|since| since.elapsed() >= delay) {
-            Some(HandoverReason::Unhealthy)
-        } else {
-            let is_unreached = self.status.proxy_contact == ProxyContact::LastinglyLost;
-            (is_unreached && self.config().single_writer).then_some(HandoverReason::Unreached)
-        }
+    fn handover_reason(&self, health: &MemberHealth, is_draining: bool) -> Option<HandoverReason> {
+        let is_holder = self.status.holder.as_ref() == Some(&self.status.member);
+        let facts = HandoverFacts {
+            holds_role: is_holder || self.status.phase != WriterPhase::Closed,
+            health,
+            time_since_login: sql::time_since_last_login(),
+            is_draining,
+            is_unreached: self.config().single_writer && self.status.proxy_contact == ProxyContact::LastinglyLost,
+        };
+        self.agent.writer.handover().on_poll(&facts, self.now())
     }
 
     /// Returns the statuses of the peers in the view. While the role is not about to move, it mostly returns none, with
@@ -443,13 +467,22 @@ impl WriterElection {
         if !is_needed {
             return Vec::new();
         }
-        let peers: Vec<&Member> = self.peers().filter(|peer| view.node(&peer.name).is_some()).collect();
+        let agent = Arc::clone(&self.agent);
+        let is_peer = |member: &&Member| member.name != self.status.member && view.node(&member.name).is_some();
+        let peers: Vec<&Member> = agent.member_config.cluster.members.iter().filter(is_peer).collect();
         let responses =
             self.client.with_connection_reuse().get_from_all::<WriterStatusResponse>(&peers, routes::WRITER);
-        let answered = peers.iter().zip(responses).filter_map(|(peer, response)| {
-            response.ok().map(|response| response.status).filter(|status| status.member == peer.name)
-        });
-        let statuses = answered.collect();
+        let (mut statuses, mut silent) = (Vec::new(), Vec::new());
+        for (peer, response) in peers.iter().zip(responses) {
+            match response {
+                Ok(response) if response.status.member == peer.name => statuses.push(response.status),
+                Ok(response) => silent.push(format!("{} answered for {}", response.status.member, peer.name)),
+                Err(error) => silent.push(format!("{}: {}", peer.name, describe_error(&error))),
+            }
+        }
+        // The rule counts a silent peer as possibly open, and not as a successor.
+        let failure = anyhow!("could not poll the writer status of {}", silent.join("; "));
+        self.peer_poll_failures.check(if silent.is_empty() { Ok(()) } else { Err(failure) });
         self.peers_due_at = Instant::now() + PEER_POLL_INTERVAL;
         statuses
     }
@@ -462,8 +495,11 @@ impl WriterElection {
     fn announce_handover(&self) {
         for peer in self.peers() {
             let (client, peer) = (self.client.clone(), peer.clone());
-            let announce = move || drop(client.post::<_, AcceptedResponse>(&peer, routes::WRITER_CLOSING, &()));
-            let _ = std::thread::Builder::new().name("announce".into()).spawn(announce);
+            let announce = move || {
+                FailureLog::of_writer().check(client.post::<_, AcceptedResponse>(&peer, routes::WRITER_CLOSING, &()))
+            };
+            let spawned = std::thread::Builder::new().name("announce".into()).spawn(announce);
+            FailureLog::of_writer().check(spawned.context("could not announce the handover"));
         }
     }
 }

@@ -8,10 +8,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use anyhow::Context;
 use host::sql;
 use mysql::Conn;
 
 use super::POLL_INTERVAL;
+use crate::failure_log::FailureLog;
 use crate::state::AgentState;
 
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -21,11 +23,12 @@ pub(super) fn spawn(agent: &Arc<AgentState>) -> std::io::Result<Arc<AtomicBool>>
     let (agent, has_lost_quorum) = (Arc::clone(agent), Arc::new(AtomicBool::new(false)));
     let shared = Arc::clone(&has_lost_quorum);
     std::thread::Builder::new().name("quorum-watch".into()).spawn(move || {
-        let mut connection = None;
+        let (mut connection, mut failures) = (None, FailureLog::of_writer());
         loop {
-            // The health check covers a server that does not answer.
-            let is_lost = agent.writer.may_be_open() && matches!(has_no_weight(&agent, &mut connection), Ok(true));
-            if !shared.swap(is_lost, Ordering::Relaxed) && is_lost {
+            let result = if agent.writer.may_be_open() { has_no_weight(&agent, &mut connection) } else { Ok(false) };
+            // After a failure the flag keeps its value. The health check covers a server that does not answer.
+            let is_lost = failures.check(result.map_err(sql::to_readable_error).context("could not check the quorum"));
+            if is_lost.is_some_and(|is_lost| !shared.swap(is_lost, Ordering::Relaxed) && is_lost) {
                 agent.writer.expect_change();
             }
             std::thread::sleep(POLL_INTERVAL);

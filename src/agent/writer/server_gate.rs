@@ -18,6 +18,8 @@ use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
 
 /// Galera's error for a statement on a server that is outside the primary component, or rejects queries.
 const ER_UNKNOWN_COM_ERROR: u16 = 1047;
+const ER_NO_SUCH_THREAD: u16 = 1094;
+const ER_KILL_DENIED_ERROR: u16 = 1095;
 const ER_NO_SUCH_TABLE: u16 = 1146;
 /// A claim waits for flow control and schema changes, like any commit.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -291,8 +293,10 @@ impl ServerGate {
     pub(super) fn kill_sessions(&mut self, ids: impl IntoIterator<Item = u64>) -> Result<()> {
         for id in ids {
             match self.try_query::<mysql::Row>(&format!("KILL CONNECTION {id}")) {
-                Err(error) if self.is_broken => return Err(to_readable_error(error)),
-                _ => {}
+                Err(error) if matches!(server_error_code(&error), Some(ER_NO_SUCH_THREAD | ER_KILL_DENIED_ERROR)) => {}
+                result => {
+                    drop(result.map_err(to_readable_error).with_context(|| format!("could not kill session {id}"))?)
+                }
             }
         }
         Ok(())

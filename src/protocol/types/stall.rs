@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A member that is running, but does not apply the writes that are waiting for it.
+use crate::rules::writer::HandoverReason;
+
+/// A member that is running, but keeps the cluster from accepting writes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteStall {
     pub stalled_secs: u64,
@@ -17,7 +19,8 @@ impl WriteStall {
 
     /// Returns whether the member can apply nothing. A member whose disk is full still has its reserve.
     pub fn is_blocked(&self) -> bool {
-        self.is_removed() || !matches!(self.cause, StallCause::LongStatement(_) | StallCause::DiskFull)
+        use StallCause::{DiskFull, Handover, LongStatement};
+        self.is_removed() || !matches!(self.cause, LongStatement(_) | DiskFull | Handover(_))
     }
 }
 
@@ -39,6 +42,8 @@ pub enum StallCause {
     Unresponsive,
     /// {0}
     LongStatement(String),
+    /// {0}, and its handover of the writer role does not finish
+    Handover(HandoverReason),
     /// the cause is not known
     #[default]
     Unknown,
@@ -55,6 +60,7 @@ impl StallCause {
             StallCause::DiskFault(_) => "disk_fault",
             StallCause::Unresponsive => "unresponsive",
             StallCause::LongStatement(_) => "long_statement",
+            StallCause::Handover(_) => "handover",
             StallCause::Unknown => "unknown",
         }
     }

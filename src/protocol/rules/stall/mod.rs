@@ -4,6 +4,8 @@
 //! therefore cuts its Galera connections (`gmcast.isolate`), which the others take for a failure. Unlike after a
 //! [graceful leave](super::leave), they must be a majority of the view *including* that member.
 //!
+//! A writer whose [handover](super::writer::handover) after a fault is overdue leaves in the same way.
+//!
 //! # Invariant
 //!
 //! **At most one member of a view is removed.** A member publishes its stall before it polls the others, keeps it
@@ -13,6 +15,7 @@
 //! To the bootstrap, join and writer rules a removal is a network partition, so it cannot lose a commit.
 
 pub mod obstacle;
+pub mod progress;
 #[cfg(test)]
 mod tests;
 pub mod tracker;
@@ -22,6 +25,7 @@ use std::time::Duration;
 use galera::wsrep::WsrepStatus;
 
 use super::health::{LOGIN_TIMEOUT, has_write_impairment};
+use super::writer::can_succeed;
 use crate::maintenance::ClusterMaintenance;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
@@ -56,7 +60,7 @@ pub fn check_removal(own: &StalledMember, others: &[PeerStatus]) -> Result<(), R
     if healthy.is_empty() || view.cluster_size < 3 || view.has_custom_weights() {
         return Err(RemovalRefused::Quorum);
     }
-    if blocks_cluster(own, &healthy) { Ok(()) } else { Err(RemovalRefused::NotBlocking) }
+    if blocks_cluster(own, &healthy, others) { Ok(()) } else { Err(RemovalRefused::NotBlocking) }
 }
 
 /// Returns the status of a peer that could commit without a member that is stalled by `cause`.
@@ -69,7 +73,7 @@ fn healthy_status<'a>(peer: &'a Observation, cause: &StallCause) -> Option<&'a W
 }
 
 /// Returns whether clients wait for this member alone, or are about to.
-fn blocks_cluster(own: &StalledMember, others: &[&WsrepStatus]) -> bool {
+fn blocks_cluster(own: &StalledMember, others: &[&WsrepStatus], polled: &[PeerStatus]) -> bool {
     // Work that all members do is not this member's fault until another member has finished it.
     let is_behind = own.wsrep.is_none_or(|own| others.iter().any(|peer| peer.last_committed > own.last_committed));
     let are_paused = others.iter().all(|peer| peer.flow_control_active && !peer.flow_control_requested);
@@ -78,6 +82,10 @@ fn blocks_cluster(own: &StalledMember, others: &[&WsrepStatus]) -> bool {
         StallCause::DiskFull => true,
         // If Galera hangs while it writes to its cache, it sends no flow control, and blocks the next view change.
         StallCause::DiskFault(_) => own.is_writer || is_behind,
+        StallCause::Handover(reason) => {
+            let mut statuses = polled.iter().filter_map(|peer| peer.observation()?.writer.as_ref());
+            statuses.any(|peer| peer.holder.as_deref() == Some(own.name) && can_succeed(peer, reason))
+        }
         StallCause::GlobalReadLock => own.is_writer,
         StallCause::Unresponsive => {
             let is_lost_writer = own.is_writer && Duration::from_secs(own.stall.stalled_secs) >= LOGIN_TIMEOUT;

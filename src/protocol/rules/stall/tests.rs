@@ -5,6 +5,8 @@ use super::tracker::{StallCommand, StallSample, StallTracker};
 use super::*;
 use crate::fixtures::*;
 use crate::rules::leave::check_leave;
+use crate::rules::writer::HandoverReason::{Unhealthy, Unreached};
+use crate::types::writer::{ProxyContact, WriterStatus};
 
 fn synced(index: u32) -> Observation {
     primary_member(index, 9, &[0, 1, 2])
@@ -96,6 +98,34 @@ fn member_leaves_only_if_clients_wait_for_it_alone() {
 }
 
 #[test]
+fn writer_whose_handover_is_overdue_leaves_only_for_a_successor() {
+    type Change = fn(&mut WriterStatus);
+    let rows: [(_, Change, _, _); 5] = [
+        (Unreached, |_| (), Ok(()), "the proxies reach the others"),
+        (Unreached, |peer| peer.proxy_contact = ProxyContact::Lost, Err(RemovalRefused::NotBlocking), "no proxy runs"),
+        (Unhealthy, |peer| peer.proxy_contact = ProxyContact::Lost, Ok(()), "a disk fault"),
+        (Unhealthy, |peer| peer.candidacy = None, Err(RemovalRefused::NotBlocking), "no candidate"),
+        (
+            Unhealthy,
+            |peer| peer.holder = Some("mysql/1".into()),
+            Err(RemovalRefused::NotBlocking),
+            "the role has moved",
+        ),
+    ];
+    check_all_rows(rows, |(reason, change, expected, case)| {
+        let standby = |n| {
+            let mut status = writer_status(n, Some(0));
+            change(&mut status);
+            reachable(synced(n).with(|o| o.writer = Some(status)))
+        };
+        let stall = WriteStall { cause: StallCause::Handover(reason), ..WriteStall::default() };
+        let own =
+            StalledMember { name: "mysql/0", stall: &stall, wsrep: None, is_writer: false, in_maintenance: false };
+        assert_eq!(check_removal(&own, &[1, 2].map(standby)), expected, "{case}");
+    });
+}
+
+#[test]
 fn no_member_stops_while_another_may_be_removed() {
     let rows = [
         (synced(2), StallCause::Unknown, Removal::Pending, false),
@@ -153,7 +183,13 @@ fn timeout_runs_from_the_last_progress() {
         let donor = synced(0).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
         StallSample { wsrep: donor.wsrep, ..blocked_by(Unknown) }
     };
-    let rows: [(SampleAt, _, _, _); 8] = [
+    fn overdue() -> StallSample {
+        StallSample { has_committed: true, overdue_handover: Some(Unreached), ..StallSample::default() }
+    }
+    let rows: [(SampleAt, _, _, _); 11] = [
+        (|_| overdue(), TIMEOUT, Some(0), "an overdue handover"),
+        (|_| overdue(), None, None, "an overdue handover, turned off"),
+        (|at| StallSample { is_ddl_in_progress: at < 99, ..overdue() }, TIMEOUT, Some(99), "a handover behind DDL"),
         (|_| blocked_by(RowLock), TIMEOUT, Some(15), "blocked"),
         (|_| blocked_by(RowLock), None, None, "turned off"),
         (|at| StallSample { has_committed: at % 14 == 0, ..blocked_by(RowLock) }, TIMEOUT, None, "slow"),
@@ -198,6 +234,7 @@ fn removed_member_returns_once_it_can_apply_and_is_closed() {
         (isolated(None), Some((10, StallCommand::Rejoin))),
         (StallSample { is_writer: true, ..isolated(None) }, Some((60, StallCommand::RestartServer))),
         (isolated(Some(StallCause::Unknown)), Some((60, StallCommand::RestartServer))),
+        (StallSample { in_maintenance: true, ..isolated(Some(StallCause::Unknown)) }, None),
         (isolated(Some(StallCause::LongStatement(String::new()))), None),
         (isolated(Some(StallCause::DiskFull)), None),
         (StallSample { is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),

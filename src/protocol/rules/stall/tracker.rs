@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
+use crate::rules::writer::HandoverReason;
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 /// Time without a commit after which a stall is published.
@@ -33,8 +34,13 @@ pub struct StallSample {
     pub has_committed: bool,
     /// What the next commit waits for; `None` if no write is waiting.
     pub obstacle: Option<StallCause>,
+    /// See [`HandoverTracker::overdue`](crate::rules::writer::handover::HandoverTracker::overdue).
+    pub overdue_handover: Option<HandoverReason>,
+    pub is_ddl_in_progress: bool,
     /// See [`super::is_vote_needed`].
     pub is_needed: bool,
+    /// Whether the member's own records put it in maintenance mode.
+    pub in_maintenance: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,7 +90,7 @@ impl StallTracker {
         let TrackedStall { started_at, progressed_at, cause, removal, .. } = self.current.as_ref()?;
         let is_due = match cause {
             _ if *removal == Removal::Done => true,
-            StallCause::DiskFull => true,
+            StallCause::DiskFull | StallCause::Handover(_) => true,
             StallCause::LongStatement(_) => now >= *started_at + PUBLISH_DELAY,
             _ => now >= *progressed_at + PUBLISH_DELAY,
         };
@@ -107,11 +113,14 @@ impl StallTracker {
             }
             _ => {}
         }
-        if self.is_removed() {
+        let command = if self.is_removed() {
             self.on_sample_while_removed(sample, now)
         } else {
             self.on_sample_while_member(sample, now)
-        }
+        };
+        // The check of a removal publishes its own refusal, and a member may always return.
+        let is_allowed_in_maintenance = matches!(command, Some(StallCommand::CheckRemoval | StallCommand::Rejoin));
+        command.filter(|_| is_allowed_in_maintenance || !sample.in_maintenance)
     }
 
     fn is_removed(&self) -> bool {
@@ -120,7 +129,9 @@ impl StallTracker {
 
     fn on_sample_while_member(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
         let previous = self.current.take();
-        let cause = sample.obstacle.clone().filter(|cause| can_block_cluster(sample, cause))?;
+        // A successor could not open during a schema change either.
+        let handover = sample.overdue_handover.filter(|_| !sample.is_ddl_in_progress).map(StallCause::Handover);
+        let cause = sample.obstacle.clone().filter(|cause| can_block_cluster(sample, cause)).or(handover)?;
         let started_at = match cause {
             StallCause::DiskFault(_) => {
                 now.saturating_sub(DISK_HANG_TIMEOUT + DISK_DETECTION_DELAY).max(self.committed_at)
@@ -128,9 +139,10 @@ impl StallTracker {
             _ => now,
         };
         let new = TrackedStall::new(started_at, cause.clone());
-        // Restart the timer when the cause changes to or from `DiskFull`, because a full member still commits.
+        // A member still commits with these causes, so their time does not count for another.
+        let has_own_timer = |cause: &StallCause| matches!(cause, StallCause::DiskFull | StallCause::Handover(_));
         let previous =
-            previous.filter(|stall| (stall.cause == StallCause::DiskFull) == (cause == StallCause::DiskFull));
+            previous.filter(|stall| stall.cause == cause || !(has_own_timer(&stall.cause) || has_own_timer(&cause)));
         let stall = self.current.insert(previous.unwrap_or(new));
         stall.progressed_at = stall.progressed_at.min(started_at);
         if matches!(cause, StallCause::LongStatement(_)) {
@@ -156,7 +168,11 @@ impl StallTracker {
             stall.has_ended_sessions = true;
             return Some(StallCommand::EndReaderSessions);
         }
-        let timeout = if stall.cause == StallCause::DiskFull { PUBLISH_DELAY } else { timeout.max(PUBLISH_DELAY) };
+        let timeout = match stall.cause {
+            StallCause::Handover(_) => Duration::ZERO,
+            StallCause::DiskFull => PUBLISH_DELAY,
+            _ => timeout.max(PUBLISH_DELAY),
+        };
         (now >= stall.progressed_at + timeout).then_some(StallCommand::CheckRemoval)
     }
 

@@ -14,11 +14,15 @@
 //! No step depends on a clock. Only reads do: a partitioned writer cannot commit, but answers until it notices, so its
 //! successor first waits for [`WriterFacts::lost_writer_delay`]. The other delays decide which member claims first.
 
+pub mod candidacy;
 pub mod grace;
+pub mod handover;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use crate::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
 
@@ -29,7 +33,8 @@ pub const PROXY_CONTACT_DELAY: Duration = Duration::from_secs(15);
 pub const CLAIM_DELAY_PER_RANK: Duration = Duration::from_secs(1);
 
 /// Why a writer that could stay open hands over its role. If several apply, the first is used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, displaydoc::Display)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, displaydoc::Display)]
+#[serde(rename_all = "snake_case")]
 pub enum HandoverReason {
     /// the member is stopping
     Stopping,
@@ -151,18 +156,18 @@ fn decide_as_writer(facts: &WriterFacts, view: &WriterView) -> WriterAction {
     let Some(reason) = facts.handover_reason.filter(|reason| !(facts.in_maintenance && is_automatic(*reason))) else {
         return WriterAction::StayOpen;
     };
-    let can_succeed = |peer: &&WriterStatus| {
-        peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining)
-            && match reason {
-                HandoverReason::Stopping | HandoverReason::Unhealthy => true,
-                HandoverReason::Requested => facts.requested_successor.is_none_or(|name| name == peer.member),
-                HandoverReason::Unreached => peer.proxy_contact == ProxyContact::Lasting,
-            }
-    };
-    match peers_in_view(facts, view).filter(can_succeed).min_by_key(|peer| (peer.candidacy, &peer.member)) {
+    let named = facts.requested_successor.filter(|_| reason == HandoverReason::Requested);
+    let is_successor = |peer: &&WriterStatus| can_succeed(peer, reason) && named.is_none_or(|name| name == peer.member);
+    match peers_in_view(facts, view).filter(is_successor).min_by_key(|peer| (peer.candidacy, &peer.member)) {
         None if reason != HandoverReason::Stopping => WriterAction::StayOpen,
         successor => WriterAction::HandOver { reason, successor: successor.map(|peer| peer.member.clone()) },
     }
+}
+
+/// Returns whether `peer` would be free of the reason for which the writer hands over.
+pub fn can_succeed(peer: &WriterStatus, reason: HandoverReason) -> bool {
+    let is_reached = reason != HandoverReason::Unreached || peer.proxy_contact == ProxyContact::Lasting;
+    is_reached && peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining)
 }
 
 /// Returns how long the role must have been vacant before this member claims it; `None` if it is not a candidate.

@@ -1,0 +1,76 @@
+//! Decides whether a member may become the writer, and how well it suits the role.
+
+use galera::wsrep::WsrepLocalState;
+
+use crate::rules::data_rank::data_rank;
+use crate::rules::health::{HealthState, MemberHealth};
+use crate::rules::missing_commits::lacks_commits_of;
+use crate::types::epoch::EpochHistory;
+use crate::types::observation::Observation;
+use crate::types::writer::{Candidacy, ProxyContact};
+
+#[derive(Debug, Clone, Copy)]
+pub struct CandidacyFacts<'a> {
+    pub own: &'a Observation,
+    pub health: &'a MemberHealth,
+    /// The epoch histories that the other members have reported.
+    pub peer_histories: &'a [&'a EpochHistory],
+    pub is_draining: bool,
+    pub proxy_contact: ProxyContact,
+    /// Whether the member holds the role, and its [handover](super::handover) is overdue.
+    pub is_handover_overdue: bool,
+}
+
+/// Returns `None` if the member must not claim the role.
+pub fn evaluate_candidacy(facts: &CandidacyFacts) -> Option<Candidacy> {
+    let CandidacyFacts { own, health, .. } = *facts;
+    // An impaired writer is better than none, if no member takes over and it may not leave.
+    let may_reopen = facts.is_handover_overdue && health.state.is_write_impaired();
+    let mut histories = facts.peer_histories.iter().copied().chain([&own.member_state.epoch_history]);
+    if !(health.healthy || may_reopen) || histories.any(|known| lacks_commits_of(own, known)) {
+        return None;
+    }
+    Some(Candidacy {
+        is_draining: facts.is_draining,
+        is_last_resort: health.state.is_write_impaired() || health.state == HealthState::OutOfRotation,
+        is_unreached_by_proxies: !matches!(facts.proxy_contact, ProxyContact::Lasting | ProxyContact::New),
+        data_rank: data_rank(own),
+        is_donor: own.wsrep.as_ref()?.local_state != WsrepLocalState::Synced,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+    use crate::fixtures::primary_of_three;
+
+    #[test]
+    fn unhealthy_member_is_a_candidate_only_for_its_own_overdue_role() {
+        let (serving, impaired) =
+            (HealthState::Serving { connections_exhausted: false }, HealthState::DiskFault(String::new()));
+        let last_resort = Candidacy { is_last_resort: true, ..Candidacy::BEST };
+        let unreached = Candidacy { is_unreached_by_proxies: true, ..Candidacy::BEST };
+        let rows = [
+            (true, serving.clone(), ProxyContact::New, false, Some(Candidacy::BEST)),
+            (true, serving, ProxyContact::Lost, false, Some(unreached)),
+            (true, HealthState::OutOfRotation, ProxyContact::Lasting, false, Some(last_resort)),
+            (false, impaired.clone(), ProxyContact::Lasting, false, None),
+            (false, impaired, ProxyContact::Lasting, true, Some(last_resort)),
+            (false, HealthState::Unresponsive, ProxyContact::Lasting, true, None),
+        ];
+        check_all_rows(rows, |(healthy, state, proxy_contact, is_handover_overdue, expected)| {
+            let (own, health) = (&primary_of_three(0), &MemberHealth { healthy, state });
+            let facts = CandidacyFacts {
+                own,
+                health,
+                peer_histories: &[],
+                is_draining: false,
+                proxy_contact,
+                is_handover_overdue,
+            };
+            assert_eq!(evaluate_candidacy(&facts), expected, "{health:?}");
+        });
+    }
+}

@@ -1,0 +1,202 @@
+//! The timers of a handover: when a writer wants to give up its role, when it tries again, and when it stops trying.
+//!
+//! A handover uses the writer's SQL connection, its agent and the peers' connections to that agent. Any of them can be the
+//! fault, so a handover after a fault that is [overdue](HandoverTracker::overdue) counts as a [stall](crate::rules::stall),
+//! and the member leaves the cluster.
+
+use std::time::Duration;
+
+use super::HandoverReason;
+use crate::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
+
+/// Time for which the writer must fail its health check before it hands over.
+const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
+/// Time that a handover after a fault may take. It usually takes a fraction of a second.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which a writer serves again after a failed handover. It doubles, because each attempt disconnects the clients.
+const FIRST_RETRY_DELAY: Duration = Duration::from_secs(5);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
+
+/// What an agent knows about its member without asking the server.
+#[derive(Debug, Clone, Copy)]
+pub struct HandoverFacts<'a> {
+    /// Whether the server may be open, or the record still names it.
+    pub holds_role: bool,
+    pub health: &'a MemberHealth,
+    /// Time since the agent last logged in to the server; `None` if it never has.
+    pub time_since_login: Option<Duration>,
+    pub is_draining: bool,
+    /// Whether the deployment has proxies, and the contact with them is lastingly lost.
+    pub is_unreached: bool,
+}
+
+/// The handovers of the local member over time. All times are offsets from the same starting instant.
+#[derive(Debug, Default)]
+pub struct HandoverTracker {
+    unhealthy_since: Option<Duration>,
+    /// The reason for the handover, if it is a fault.
+    fault: Option<HandoverReason>,
+    /// When the member first tried to hand over for that fault.
+    attempted_at: Option<Duration>,
+    was_draining: bool,
+    retry_delay: Duration,
+    retry_at: Duration,
+}
+
+impl HandoverTracker {
+    /// Returns why the member should hand over now, if it is the writer.
+    pub fn on_poll(&mut self, facts: &HandoverFacts, now: Duration) -> Option<HandoverReason> {
+        self.unhealthy_since = (!facts.health.healthy).then(|| self.unhealthy_since.unwrap_or(now));
+        let reason = self.find_reason(facts, now);
+        // A closing server rejects queries, which hides the fault from the health check.
+        if facts.health.state != HealthState::RejectingQueries || !facts.holds_role {
+            self.fault = reason.filter(|reason| facts.holds_role && is_fault(*reason, &facts.health.state));
+        }
+        self.attempted_at = self.fault.and(self.attempted_at);
+        let is_new_request = !std::mem::replace(&mut self.was_draining, facts.is_draining) && facts.is_draining;
+        if reason.is_none() || !facts.holds_role || is_new_request {
+            (self.retry_delay, self.retry_at) = (Duration::ZERO, Duration::ZERO);
+        }
+        reason.filter(|reason| *reason == HandoverReason::Stopping || now >= self.retry_at)
+    }
+
+    fn find_reason(&self, facts: &HandoverFacts, now: Duration) -> Option<HandoverReason> {
+        let is_slow = matches!(facts.health.state, HealthState::Unresponsive | HealthState::Unreachable);
+        let refuses_logins = facts.time_since_login.is_some_and(|waited| waited >= LOGIN_TIMEOUT);
+        let delay = if is_slow && !refuses_logins { LOGIN_TIMEOUT } else { UNHEALTHY_DELAY };
+        if facts.health.state == HealthState::Stopping {
+            Some(HandoverReason::Stopping)
+        } else if facts.is_draining {
+            Some(HandoverReason::Requested)
+        } else if self.unhealthy_since.is_some_and(|since| now >= since + delay) {
+            Some(HandoverReason::Unhealthy)
+        } else {
+            facts.is_unreached.then_some(HandoverReason::Unreached)
+        }
+    }
+
+    /// Records that the member is handing over, or cannot even query its server to begin.
+    pub fn on_attempt(&mut self, now: Duration) {
+        self.attempted_at = self.fault.map(|_| self.attempted_at.unwrap_or(now));
+    }
+
+    /// Records that the writer stays although it has a reason to hand over: no member is better, or maintenance mode is on.
+    pub fn on_handover_refused(&mut self) {
+        self.attempted_at = None;
+    }
+
+    /// Records that the writer serves again, because it could not close or no member took the role.
+    pub fn on_attempt_failed(&mut self, now: Duration) {
+        self.retry_delay = (2 * self.retry_delay).clamp(FIRST_RETRY_DELAY, MAX_RETRY_DELAY);
+        self.retry_at = now + self.retry_delay;
+    }
+
+    /// Returns the fault for which the member should have handed over by now.
+    pub fn overdue(&self, now: Duration) -> Option<HandoverReason> {
+        self.fault.filter(|_| self.attempted_at.is_some_and(|at| now >= at + HANDOVER_TIMEOUT))
+    }
+}
+
+/// Returns whether clients suffer until the role moves. They do not if the member fails its health check by an operator's
+/// choice, as a donor or out of rotation.
+fn is_fault(reason: HandoverReason, health: &HealthState) -> bool {
+    use HealthState::{DiskFault, SqlError, Unreachable, Unresponsive};
+    match reason {
+        HandoverReason::Stopping | HandoverReason::Requested => false,
+        HandoverReason::Unhealthy => matches!(health, DiskFault(_) | SqlError(_) | Unreachable | Unresponsive),
+        HandoverReason::Unreached => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::HandoverReason::{Requested, Stopping, Unhealthy, Unreached};
+    use super::*;
+
+    static SERVING: MemberHealth =
+        MemberHealth { healthy: true, state: HealthState::Serving { connections_exhausted: false } };
+    static DISK_FAULT: MemberHealth = unhealthy(HealthState::DiskFault(String::new()));
+    static SLOW: MemberHealth = unhealthy(HealthState::Unresponsive);
+    static REJECTING: MemberHealth = unhealthy(HealthState::RejectingQueries);
+    static DONOR: MemberHealth = unhealthy(HealthState::Donor);
+    static STOPPING: MemberHealth = unhealthy(HealthState::Stopping);
+
+    const fn unhealthy(state: HealthState) -> MemberHealth {
+        MemberHealth { healthy: false, state }
+    }
+
+    fn writer(health: &MemberHealth) -> HandoverFacts<'_> {
+        HandoverFacts { holds_role: true, health, time_since_login: None, is_draining: false, is_unreached: false }
+    }
+
+    fn unreached() -> HandoverFacts<'static> {
+        HandoverFacts { is_unreached: true, ..writer(&SERVING) }
+    }
+
+    fn secs(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn only_a_handover_after_a_fault_becomes_overdue() {
+        let refusing = HandoverFacts { time_since_login: Some(LOGIN_TIMEOUT), ..writer(&SLOW) };
+        let rows = [
+            (writer(&SERVING), None, None, "healthy"),
+            (writer(&DISK_FAULT), Some((1, Unhealthy)), Some(6), "a full temporary directory"),
+            (writer(&SLOW), Some((60, Unhealthy)), Some(65), "a busy server"),
+            (refusing, Some((1, Unhealthy)), Some(6), "no login for a minute"),
+            (unreached(), Some((0, Unreached)), Some(5), "no new connections"),
+            (writer(&DONOR), Some((1, Unhealthy)), None, "a donor"),
+            (writer(&STOPPING), Some((0, Stopping)), None, "a stop"),
+            (HandoverFacts { is_draining: true, ..unreached() }, Some((0, Requested)), None, "a switchover"),
+            (HandoverFacts { holds_role: false, ..unreached() }, Some((0, Unreached)), None, "a standby"),
+        ];
+        check_all_rows(rows, |(facts, begins, overdue_at, case)| {
+            let (mut tracker, mut first_attempt) = (HandoverTracker::default(), None);
+            let overdue = (0..100).find(|at| {
+                if let Some(reason) = tracker.on_poll(&facts, secs(*at)) {
+                    first_attempt.get_or_insert((*at, reason));
+                    tracker.on_attempt(secs(*at));
+                }
+                tracker.overdue(secs(*at)).is_some()
+            });
+            assert_eq!((first_attempt, overdue), (begins, overdue_at), "{case}");
+        });
+    }
+
+    #[test]
+    fn handover_stays_overdue_until_the_fault_or_the_role_is_gone() {
+        type Event = fn(&mut HandoverTracker);
+        let rows: [(Event, _, _, _); 5] = [
+            (|_| (), writer(&REJECTING), Some(Unreached), "the server is closing"),
+            (|tracker| tracker.on_attempt_failed(secs(2)), unreached(), Some(Unreached), "the writer has reopened"),
+            (HandoverTracker::on_handover_refused, unreached(), None, "no proxy reaches any member"),
+            (|_| (), writer(&SERVING), None, "the fault has ended"),
+            (|_| (), HandoverFacts { holds_role: false, ..unreached() }, None, "the role has moved"),
+        ];
+        check_all_rows(rows, |(event, facts, expected, case)| {
+            let mut tracker = HandoverTracker::default();
+            tracker.on_poll(&unreached(), secs(0));
+            tracker.on_attempt(secs(0));
+            event(&mut tracker);
+            tracker.on_poll(&facts, secs(5));
+            assert_eq!(tracker.overdue(secs(5)), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn retries_slow_down_while_the_reason_lasts() {
+        let mut tracker = HandoverTracker::default();
+        let mut fails = |at: &u64| {
+            tracker.on_poll(&unreached(), secs(*at)).inspect(|_| tracker.on_attempt_failed(secs(*at))).is_some()
+        };
+        assert_eq!((0..40).filter(|at| fails(at)).collect::<Vec<_>>(), [0, 5, 15, 35]);
+        assert_eq!(tracker.on_poll(&writer(&STOPPING), secs(40)), Some(Stopping));
+        assert_eq!(tracker.on_poll(&HandoverFacts { is_draining: true, ..unreached() }, secs(40)), Some(Requested));
+        tracker.on_attempt_failed(secs(40));
+        tracker.on_poll(&writer(&SERVING), secs(41));
+        assert_eq!(tracker.on_poll(&unreached(), secs(42)), Some(Unreached));
+    }
+}

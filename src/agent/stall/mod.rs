@@ -96,6 +96,7 @@ impl StallWatchdog {
         match command.zip(self.publish_stall()) {
             None => Ok(()),
             Some((StallCommand::CheckRemoval, stall)) => self.leave_if_allowed(sample, &stall),
+            Some((StallCommand::StayOut, stall)) => self.leave(sample, &stall),
             Some((StallCommand::EndReaderSessions, stall)) => self.end_reader_sessions(stall.cause.to_string()),
             Some((StallCommand::RestartServer, _)) => self.kill_server("ending its sessions did not unblock it".into()),
             Some((StallCommand::Rejoin, _)) => {
@@ -132,9 +133,10 @@ impl StallWatchdog {
         let others = AgentClient::from_config(config).poll_members(&config.self_and_peers()?.1);
         let leaves = self.tracker.on_removal_checked(check_removal(&own, &others), self.origin.elapsed());
         self.publish_stall();
-        if !leaves {
-            return Ok(());
-        }
+        if leaves { self.leave(sample, stall) } else { Ok(()) }
+    }
+
+    fn leave(&mut self, sample: &StallSample, stall: &WriteStall) -> Result<()> {
         let (cause, reason) = (stall.cause.code(), stall.cause.to_string());
         self.agent.report(move |journal| {
             log::error("stall.removed", &[("cause", &cause), ("reason", &reason)]);
@@ -143,7 +145,7 @@ impl StallWatchdog {
         if let Err(error) = self.sampler.isolate() {
             return self.kill_server(format!("{error:#}"));
         }
-        if stall.cause.is_disk() || sample.wsrep.is_none() {
+        if stall.cause.is_disk() || stall.cause == StallCause::Flapping || sample.wsrep.is_none() {
             return Ok(());
         }
         ServerGate::connect(&self.agent.member_config)?.map_or(Ok(()), ServerGate::release_locks)

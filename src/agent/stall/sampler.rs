@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use galera::processlist::ProcesslistSession;
 use galera::wsrep::WsrepStatus;
+use host::agent_api::client::AgentClient;
 use host::processes::{ProcessHandle, ThreadActivity, disk_write_bytes, find_mariadbd};
 use host::sql::{self, to_readable_error};
 use host::state::server_marker::ServerMarker;
@@ -96,7 +97,7 @@ impl StallSampler {
             }
             (EvidentObstacle::Nothing | EvidentObstacle::InProcessList, _) => None,
         };
-        let is_needed = is_vote_needed(&config.instance, peers);
+        let is_needed = reading.is_removed && self.is_vote_needed()?;
         Ok(Some(StallSample {
             wsrep: reading.wsrep,
             has_committed: progress.has_committed,
@@ -118,6 +119,13 @@ impl StallSampler {
             in_maintenance: agent.is_in_maintenance(),
             ..StallSample::default()
         }
+    }
+
+    /// Polls the peers, because the cluster may be down until this member returns.
+    fn is_vote_needed(&self) -> Result<bool> {
+        let config = &self.agent.member_config;
+        let peers = AgentClient::from_config(config).poll_cached_observations(&config.self_and_peers()?.1);
+        Ok(is_vote_needed(&config.instance, &peers))
     }
 
     fn observed_status(&self) -> Option<WsrepStatus> {

@@ -10,7 +10,7 @@ use protocol::types::disk_usage::DiskSpace;
 use protocol::types::fence::Fence;
 use protocol::types::observation::{SstProgress, TransferStall};
 use protocol::types::position_status::PositionStatus;
-use protocol::types::stall::{Removal, RemovalRefused, WriteStall};
+use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 use super::codes::MemberCode;
 
@@ -220,6 +220,7 @@ impl MemberFinding {
             Self::ObserverPartitioned(_) | Self::MinorityPartitioned | Self::Evicted(_) | Self::Flapping(_) => {
                 MemberCode::NetworkFault
             }
+            Self::WritesStalled(WriteStall { cause: StallCause::Flapping, .. }) => MemberCode::NetworkFault,
             Self::MemberLost(_) => MemberCode::MemberLost,
             Self::DiskFull(..) => MemberCode::DiskFull,
             Self::Leaving
@@ -580,6 +581,9 @@ fn write_stall_message(f: &mut fmt::Formatter<'_>, stall: &WriteStall) -> fmt::R
         // While the fault lasts, the finding is `DiskFull`.
         Removal::Done if cause.is_disk() => {
             f.write_str("left the cluster because of its disk, which is writable again")
+        }
+        Removal::Done if *cause == StallCause::Flapping => {
+            write!(f, "stays out of the cluster for a while, because {cause}, which pauses writes each time")
         }
         Removal::Done => write!(f, "left the cluster because it blocked writes: {cause}"),
         Removal::Pending | Removal::Refused(RemovalRefused::Progressing) => {

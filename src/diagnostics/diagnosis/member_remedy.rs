@@ -41,7 +41,11 @@ impl MemberRemedy {
             ),
             F::ObserverPartitioned(_) => check("check the network of this VM"),
             F::IdentityMismatch(_) => check("check DNS and the member addresses"),
-            F::StuckAtStartup { .. } | F::MinorityPartitioned | F::NonPrimary | F::Flapping(_) => {
+            F::StuckAtStartup { .. }
+            | F::MinorityPartitioned
+            | F::NonPrimary
+            | F::Flapping(_)
+            | F::WritesStalled(WriteStall { cause: StallCause::Flapping, .. }) => {
                 check("repair the network to this member, port 4567")
             }
             F::DiskFull(..) => run("free space or repair the storage. On its VM, run", "df -h && dmesg | tail"),

@@ -44,6 +44,8 @@ pub enum StallCause {
     LongStatement(String),
     /// {0}, and its handover of the writer role does not finish
     Handover(HandoverReason),
+    /// its network link keeps failing
+    Flapping,
     /// the cause is not known
     #[default]
     Unknown,
@@ -61,6 +63,7 @@ impl StallCause {
             StallCause::Unresponsive => "unresponsive",
             StallCause::LongStatement(_) => "long_statement",
             StallCause::Handover(_) => "handover",
+            StallCause::Flapping => "flapping",
             StallCause::Unknown => "unknown",
         }
     }

@@ -4,7 +4,8 @@
 //! therefore cuts its Galera connections (`gmcast.isolate`), which the others take for a failure. Unlike after a
 //! [graceful leave](super::leave), they must be a majority of the view *including* that member.
 //!
-//! A writer whose [handover](super::writer::handover) after a fault is overdue leaves in the same way.
+//! A writer whose [handover](super::writer::handover) after a fault is overdue leaves in the same way. A member whose
+//! link flaps cuts its connections while it is outside the primary component anyway, so that it does not return at once.
 //!
 //! # Invariant
 //!
@@ -14,6 +15,7 @@
 //!
 //! To the bootstrap, join and writer rules a removal is a network partition, so it cannot lose a commit.
 
+mod dropouts;
 pub mod obstacle;
 pub mod progress;
 #[cfg(test)]
@@ -78,7 +80,7 @@ fn blocks_cluster(own: &StalledMember, others: &[&WsrepStatus], polled: &[PeerSt
     let is_behind = own.wsrep.is_none_or(|own| others.iter().any(|peer| peer.last_committed > own.last_committed));
     let are_paused = others.iter().all(|peer| peer.flow_control_active && !peer.flow_control_requested);
     match own.stall.cause {
-        StallCause::LongStatement(_) => false,
+        StallCause::LongStatement(_) | StallCause::Flapping => false,
         StallCause::DiskFull => true,
         // If Galera hangs while it writes to its cache, it sends no flow control, and blocks the next view change.
         StallCause::DiskFault(_) => own.is_writer || is_behind,
@@ -108,7 +110,9 @@ pub fn is_vote_needed(name: &str, peers: &[PeerStatus]) -> bool {
         Some(stall) => stall.removal == Removal::Refused(RemovalRefused::Quorum),
         None => peer.is_non_primary(),
     };
-    peers.iter().filter(|peer| peer.member.name != name).filter_map(PeerStatus::observation).any(is_stuck)
+    let others = || peers.iter().filter(|peer| peer.member.name != name).filter_map(PeerStatus::observation);
+    let are_all_outside = others().next().is_some() && others().all(Observation::is_non_primary);
+    are_all_outside || others().any(is_stuck)
 }
 
 /// Returns whether the writer must refuse application writes, because they would use up the

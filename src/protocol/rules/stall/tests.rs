@@ -260,6 +260,55 @@ fn backoff_doubles_until_an_hour_passes_without_a_removal() {
     }
 }
 
+/// Returns the sample at second `at` of a member that is outside the primary component for the last 7 s of each `period`.
+fn flapping(at: u64, period: u64, views_per_period: u64) -> StallSample {
+    let member = match at % period < period - 7 {
+        // A member that needs an IST reports an old view first.
+        true if views_per_period == 0 => {
+            synced(0).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining)
+        }
+        true => synced(0).with_wsrep(|w| w.cluster_conf_id = Some(3 + at / period * views_per_period)),
+        false => non_primary_member(0, 8, 1),
+    };
+    StallSample { wsrep: member.wsrep, ..StallSample::default() }
+}
+
+#[test]
+fn member_stays_out_when_it_drops_out_for_the_third_time() {
+    let rows = [
+        (14, 2, false, TIMEOUT, Some(35), "a flapping link"),
+        (14, 0, false, TIMEOUT, Some(35), "a flapping link under load"),
+        (200, 2, false, TIMEOUT, None, "rare partitions"),
+        (14, 1, false, TIMEOUT, None, "all members lose quorum together"),
+        (14, 2, true, TIMEOUT, None, "maintenance mode"),
+        (14, 2, false, None, None, "turned off"),
+    ];
+    check_all_rows(rows, |(period, views, in_maintenance, timeout, expected, case)| {
+        let mut tracker = StallTracker::new(timeout);
+        let found = first_command(&mut tracker, 0, |at| StallSample { in_maintenance, ..flapping(at, period, views) });
+        assert_eq!(found, expected.map(|at| (at, StallCommand::StayOut)), "{case}");
+        if let Some(at) = expected {
+            assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((60, StallCommand::Rejoin)));
+            assert_eq!(first_command(&mut tracker, at + 60, |_| flapping(7, 14, 2)), None, "the link is still down");
+        }
+    });
+}
+
+#[test]
+fn removed_member_is_needed_if_the_others_cannot_commit() {
+    let removed = |n| reachable(stalled(non_primary_member(n, 9, 1), StallCause::Flapping, Removal::Done));
+    let kept = stalled(synced(2), StallCause::Unknown, Removal::Refused(RemovalRefused::Quorum));
+    let rows = [
+        ([reachable(synced(1)), reachable(synced(2))], false),
+        ([unreachable_peer(1), unreachable_peer(2)], false),
+        ([reachable(synced(1)), removed(2)], false),
+        ([reachable(synced(1)), reachable(kept)], true),
+        ([reachable(non_primary_member(1, 9, 1)), unreachable_peer(2)], true),
+        ([removed(1), removed(2)], true),
+    ];
+    check_all_rows(rows, |(peers, expected)| assert_eq!(is_vote_needed("mysql/0", &peers), expected));
+}
+
 #[test]
 fn restarted_agent_brings_a_removed_member_back() {
     assert_eq!(first_command(&mut StallTracker::new(TIMEOUT), 0, |_| isolated(None)), Some((0, StallCommand::Rejoin)));

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
+use super::dropouts::DropoutCounter;
 use crate::rules::writer::HandoverReason;
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
@@ -17,6 +18,8 @@ const DISK_DETECTION_DELAY: Duration = Duration::from_secs(5);
 const RESTART_DELAY: Duration = Duration::from_secs(60);
 /// Minimum time that a member stays out. It doubles with each removal, because each one pauses writes.
 const FIRST_BACKOFF: Duration = Duration::from_secs(10);
+/// The first backoff of a member whose link flaps, which no sample shows to be repaired.
+const FIRST_FLAPPING_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(600);
 /// Time without a removal after which the backoff starts again at `FIRST_BACKOFF`.
 const BACKOFF_RESET: Duration = Duration::from_secs(3600);
@@ -49,6 +52,8 @@ pub enum StallCommand {
     CheckRemoval,
     /// End the application sessions of a standby, one of which probably holds the lock that stops all writes.
     EndReaderSessions,
+    /// Cut the Galera connections of a member that has lost quorum. The stall is already published as removed.
+    StayOut,
     Rejoin,
     RestartServer,
 }
@@ -62,6 +67,7 @@ pub struct StallTracker {
     committed_at: Duration,
     removed_at: Duration,
     backoff: Duration,
+    dropouts: DropoutCounter,
 }
 
 #[derive(Debug)]
@@ -112,6 +118,13 @@ impl StallTracker {
                 self.removed_at = now;
             }
             _ => {}
+        }
+        let is_flapping = sample.wsrep.as_ref().is_some_and(|wsrep| self.dropouts.on_sample(wsrep, now));
+        if is_flapping && self.timeout.is_some() && !sample.in_maintenance {
+            self.current =
+                Some(TrackedStall { removal: Removal::Done, ..TrackedStall::new(now, StallCause::Flapping) });
+            self.start_backoff(FIRST_FLAPPING_BACKOFF, now);
+            return Some(StallCommand::StayOut);
         }
         let command = if self.is_removed() {
             self.on_sample_while_removed(sample, now)
@@ -206,17 +219,22 @@ impl StallTracker {
             (Ok(()), Removal::Refused(_)) => Removal::Pending,
             (Ok(()), _) => Removal::Done,
         };
-        if stall.removal == Removal::Done {
-            let previous = if now < self.removed_at + BACKOFF_RESET { self.backoff } else { Duration::ZERO };
-            self.backoff = (2 * previous).clamp(FIRST_BACKOFF, MAX_BACKOFF);
-            (self.removed_at, stall.progressed_at) = (now, now);
+        if stall.removal != Removal::Done {
+            return false;
         }
-        stall.removal == Removal::Done
+        stall.progressed_at = now;
+        self.start_backoff(FIRST_BACKOFF, now);
+        true
+    }
+
+    fn start_backoff(&mut self, first: Duration, now: Duration) {
+        let previous = if now < self.removed_at + BACKOFF_RESET { self.backoff } else { Duration::ZERO };
+        (self.backoff, self.removed_at) = ((2 * previous).clamp(first, MAX_BACKOFF), now);
     }
 
     /// Forgets the stall of a server that has exited. The supervisor has its own backoff for restarts.
     pub fn on_server_down(&mut self, now: Duration) {
-        (self.current, self.committed_at) = (None, now);
+        (self.current, self.committed_at, self.dropouts) = (None, now, DropoutCounter::default());
     }
 }
 

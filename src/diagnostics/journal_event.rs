@@ -164,7 +164,7 @@ fn describe_event(event: &str, details: &Value) -> String {
         }
         "stall.removed" => format!("left the cluster because it blocked writes: {}", field("/reason")),
         "stall.ended" => "can apply writes again, and rejoins".into(),
-        "stall.server_killed" => format!("killed its blocked mariadbd: {}", field("/reason")),
+        "stall.server_killed" => format!("killed its mariadbd: {}", field("/reason")),
         "writer.opened" => format!("became the writer (before: {})", field("/previous")),
         "writer.closed" => format!("is no longer the writer: {}", field("/reason")),
         SST_MEASURED_EVENT => format!("the SST took {} s", field("/seconds")),

@@ -134,7 +134,7 @@ Agent:
   events.unrecorded: No member runs the scheduled event, and none knows whether it should run. Enable or disable it with `ALTER EVENT`.
   stall.ended: A removed member can apply writes again, and reconnects.
   stall.removed: This member left the cluster because it blocked writes.
-  stall.server_killed: The agent killed a blocked `mariadbd` that could not be cut off, or that stayed blocked afterwards.
+  stall.server_killed: The agent killed a blocked `mariadbd` that could not be cut off, that stayed blocked afterwards, or whose temporary tables had filled the disk.
   stall.sessions_ended: A lock on this standby has stopped all writes, so the agent ends the application sessions.
   stall.step_failed: The agent could not measure, unblock or reconnect the server.
   writer.resumed: The writer accepts application writes again.

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use host::config::MemberConfig;
-use host::files::disk_usage::{BINLOG_PREFIX, BLOCK_BYTES, GCACHE_PAGE_PREFIX, readable_entries};
+use host::files::disk_usage::{BINLOG_PREFIX, BLOCK_BYTES, GCACHE_PAGE_PREFIX, RESERVE_FILE, readable_entries};
 use host::mariadbd::datadir::DataDir;
 use nix::sys::statvfs::statvfs;
 use protocol::types::disk_usage::DiskUsage;
@@ -33,7 +33,8 @@ impl DiskUsageMonitor {
         if self.scan_thread.is_none() && self.last_started_at.is_none_or(|at| at.elapsed() >= SCAN_INTERVAL) {
             let data_dir = config.mariadb.data_dir.clone();
             let backup_dir = config.paths.persistent_disk.as_ref().map(|disk| disk.join(BACKUP_DIR));
-            let scan = move || measure_disk_usage(&data_dir, backup_dir.as_deref());
+            let reserve = config.paths.state_dir.join(RESERVE_FILE);
+            let scan = move || measure_disk_usage(&data_dir, backup_dir.as_deref(), &reserve);
             self.scan_thread = std::thread::Builder::new().name("disk-usage".into()).spawn(scan).ok();
             self.last_started_at = Some(Instant::now());
         }
@@ -41,7 +42,7 @@ impl DiskUsageMonitor {
     }
 }
 
-fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>) -> DiskUsage {
+fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>, reserve: &Path) -> DiskUsage {
     let dir_bytes = |dir: &Path| readable_entries(dir).map(|entry| allocated_bytes(&entry)).sum::<u64>();
     let quarantined = DataDir::new(data_dir).list_quarantined_and_abandoned_dirs();
     let mut usage = DiskUsage {
@@ -53,12 +54,15 @@ fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>) -> DiskUsage {
         let kind = match entry.file_name().to_string_lossy() {
             name if name.starts_with(BINLOG_PREFIX) => &mut usage.binlog_bytes,
             name if name.starts_with(GCACHE_PAGE_PREFIX) => &mut usage.gcache_page_bytes,
+            name if name == "ibtmp1" => &mut usage.temporary_table_bytes,
             _ => &mut usage.data_bytes,
         };
         *kind += allocated_bytes(&entry);
     }
     let used = statvfs(data_dir).map_or(0, |s| s.blocks().saturating_sub(s.blocks_free()) * s.fragment_size());
-    let counted = usage.data_bytes + usage.binlog_bytes + usage.gcache_page_bytes;
+    let reserve_bytes = reserve.metadata().map_or(0, |file| file.blocks() * BLOCK_BYTES);
+    let counted =
+        usage.data_bytes + usage.binlog_bytes + usage.gcache_page_bytes + usage.temporary_table_bytes + reserve_bytes;
     DiskUsage { other_bytes: used.saturating_sub(counted + usage.quarantined_bytes + usage.backup_bytes), ..usage }
 }
 
@@ -90,16 +94,22 @@ mod tests {
         let disk = tempfile::tempdir().unwrap();
         let files = [
             ("data/shop/orders.ibd", 64),
+            ("data/ibtmp1", 32),
             ("data/mysql-bin.000001", 128),
             ("data/gcache.page.000000", 192),
             ("data.quarantined-1/mysql-bin.000001", 256),
             ("backups/galera/full", 320),
         ];
         write_files(disk.path(), &files);
-        let usage = measure_disk_usage(&disk.path().join("data"), Some(&disk.path().join("backups")));
+        let usage = measure_disk_usage(
+            &disk.path().join("data"),
+            Some(&disk.path().join("backups")),
+            &disk.path().join(RESERVE_FILE),
+        );
         assert_eq!(
             DiskUsage { other_bytes: 0, ..usage }.to_string(),
-            "local backups 320 KiB, quarantined data 256 KiB, gcache pages 192 KiB, binary logs 128 KiB, data 64 KiB"
+            "local backups 320 KiB, quarantined data 256 KiB, gcache pages 192 KiB, binary logs 128 KiB, data 64 KiB, \
+             temporary tables 32 KiB"
         );
     }
 }

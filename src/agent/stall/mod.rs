@@ -99,6 +99,9 @@ impl StallWatchdog {
             Some((StallCommand::StayOut, stall)) => self.leave(sample, &stall),
             Some((StallCommand::EndReaderSessions, stall)) => self.end_reader_sessions(stall.cause.to_string()),
             Some((StallCommand::RestartServer, _)) => self.kill_server("ending its sessions did not unblock it".into()),
+            Some((StallCommand::RestartToFreeDisk, _)) => {
+                self.kill_server("temporary tables have filled the disk".into())
+            }
             Some((StallCommand::Rejoin, _)) => {
                 self.sampler.rejoin()?;
                 self.agent.report(|journal| {

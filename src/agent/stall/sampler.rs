@@ -16,6 +16,7 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 use nix::sys::signal::Signal;
 use protocol::backup_status::member_status::BackupTask;
+use protocol::rules::disk_reserve::would_restart_make_room;
 use protocol::rules::stall::is_vote_needed;
 use protocol::rules::stall::obstacle::{ReplicationActivity, find_obstacle};
 use protocol::rules::stall::progress::{EvidentObstacle, ProgressMeter, ServerReading, highest_peer_seqno, is_behind};
@@ -110,12 +111,14 @@ impl StallSampler {
     /// Returns a sample with only the facts for which the server is not queried.
     pub(super) fn sample_without_server(&self) -> StallSample {
         let (agent, single_writer) = (&self.agent, self.agent.member_config.single_writer);
-        let is_writer = single_writer && agent.writer.may_be_open();
+        let (is_writer, snapshot) = (single_writer && agent.writer.may_be_open(), agent.snapshot_of_any_age());
+        let observation = snapshot.as_ref().map(|snapshot| &snapshot.observation);
         StallSample {
             is_writer,
             is_standby: single_writer && !is_writer,
             overdue_handover: agent.writer.overdue_handover().filter(|_| single_writer),
-            is_ddl_in_progress: agent.snapshot_of_any_age().is_some_and(|s| s.observation.disk.is_ddl_in_progress()),
+            is_ddl_in_progress: observation.is_some_and(|o| o.disk.is_ddl_in_progress()),
+            would_restart_make_room: observation.is_some_and(|o| would_restart_make_room(&o.monitoring.host)),
             in_maintenance: agent.is_in_maintenance(),
             ..StallSample::default()
         }

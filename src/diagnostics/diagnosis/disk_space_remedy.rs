@@ -19,6 +19,7 @@ pub enum DiskSpaceRemedy {
     RemoveBackups(Vec<String>),
     DeleteOtherFiles(Vec<String>),
     AwaitGcachePageRemoval(Vec<String>),
+    RestartServer(Vec<String>),
     EnlargeDisks,
 }
 
@@ -35,6 +36,7 @@ impl DiskSpaceRemedy {
                 let purge = format!("{SQL_CLIENT_COMMAND} -e 'SET wsrep_on = OFF; PURGE BINARY LOGS BEFORE NOW()'");
                 (members, vec![purge])
             }
+            DiskSpaceRemedy::RestartServer(members) => (members, vec!["monit restart mariadb".to_owned()]),
             DiskSpaceRemedy::RemoveBackups(members) => (members, vec![format!("{BACKUP_COMMAND} list")]),
             DiskSpaceRemedy::DeleteOtherFiles(members) => (members, vec![LIST_OTHER_FILES_COMMAND.to_owned()]),
             // The command that deletes the data must not be pasted before its warning is read.
@@ -75,6 +77,12 @@ impl fmt::Display for DiskSpaceRemedy {
                 "on {}, Galera deletes its gcache pages once the large transaction or state transfer has ended",
                 format_names(members)
             ),
+            DiskSpaceRemedy::RestartServer(members) => write!(
+                f,
+                "on {}, only a restart frees the space of temporary tables. A member that has left the cluster restarts \
+                 automatically. Restart any other, one at a time",
+                format_names(members)
+            ),
             DiskSpaceRemedy::EnlargeDisks => f.write_str("if no space can be freed, deploy larger persistent disks"),
         }
     }
@@ -94,6 +102,7 @@ pub(super) fn remedies_for(full: &[&Observation]) -> Vec<DiskSpaceRemedy> {
     let remedies = [
         // A little of the other space is the file system's own overhead.
         remedy(DiskSpaceRemedy::DeleteOtherFiles, |_, usage| usage.other_bytes.saturating_sub(usage.data_bytes / 50)),
+        remedy(DiskSpaceRemedy::RestartServer, |_, usage| usage.bytes_freed_by_restart()),
         remedy(DiskSpaceRemedy::RemoveBackups, |_, usage| usage.backup_bytes),
         remedy(DiskSpaceRemedy::DeleteQuarantinedData, |_, usage| usage.quarantined_bytes),
         // Only a running server can purge its binary logs or delete its gcache pages.

@@ -4,6 +4,8 @@
 //! inconsistent. A member that has released its reserve counts as full, and the [stall rule](super::stall) keeps
 //! further writes away from it.
 
+use crate::types::observation::HostStatus;
+
 /// Free space below which the next large write fails or blocks.
 pub const MIN_FREE_BYTES: u64 = 32 << 20;
 
@@ -20,11 +22,35 @@ pub fn has_room_for_reserve(is_allocated: bool, free_bytes: u64, total_bytes: u6
     free_bytes >= if is_allocated { margin } else { reserve + 2 * margin }
 }
 
+/// Returns whether a restart of the server would free enough of a full disk to allocate the reserve again.
+pub fn would_restart_make_room(host: &HostStatus) -> bool {
+    let freed = host.disk_usage.map_or(0, |usage| usage.bytes_freed_by_restart());
+    let has_room = |(free, total): (u64, u64)| has_room_for_reserve(false, free.saturating_add(freed), total);
+    freed >= MIN_FREE_BYTES && host.free_bytes.zip(host.total_bytes).is_some_and(has_room)
+}
+
 #[cfg(test)]
 mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
+    use crate::types::disk_usage::DiskUsage;
+
+    #[test]
+    fn restart_helps_only_if_temporary_tables_fill_the_disk() {
+        check_all_rows(
+            [(12, 3000, false), (500, 2000, false), (1500, 2000, true)],
+            |(ibtmp1, free, expected): (u64, u64, _)| {
+                let host = HostStatus {
+                    free_bytes: Some(free << 20),
+                    total_bytes: Some(100_000 << 20),
+                    disk_usage: Some(DiskUsage { temporary_table_bytes: ibtmp1 << 20, ..DiskUsage::default() }),
+                    ..HostStatus::default()
+                };
+                assert_eq!(would_restart_make_room(&host), expected);
+            },
+        );
+    }
 
     #[test]
     fn releasing_the_reserve_does_not_make_room_for_it() {

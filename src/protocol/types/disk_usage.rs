@@ -10,16 +10,27 @@ use crate::format::format_bytes;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiskUsage {
-    /// The data directory without binary logs and gcache pages: tables, redo log and the gcache ring buffer.
+    /// The data directory without the kinds below: tables, redo log and the gcache ring buffer.
     pub data_bytes: u64,
     pub binlog_bytes: u64,
     /// Overflow files for write sets that do not fit into the gcache ring buffer.
     pub gcache_page_bytes: u64,
+    /// `ibtmp1`, which keeps the space of dropped temporary tables until the server restarts.
+    pub temporary_table_bytes: u64,
     /// Quarantined and abandoned data directories.
     pub quarantined_bytes: u64,
     /// Backups in the directory that `backup-local.yml` sets.
     pub backup_bytes: u64,
+    /// Whatever else is on the disk, apart from the reserve.
     pub other_bytes: u64,
+}
+
+impl DiskUsage {
+    /// Returns the space that a restart of the server frees.
+    pub fn bytes_freed_by_restart(&self) -> u64 {
+        const INITIAL_IBTMP1_BYTES: u64 = 12 << 20;
+        self.temporary_table_bytes.saturating_sub(INITIAL_IBTMP1_BYTES)
+    }
 }
 
 impl fmt::Display for DiskUsage {
@@ -29,6 +40,7 @@ impl fmt::Display for DiskUsage {
             ("data", self.data_bytes),
             ("binary logs", self.binlog_bytes),
             ("gcache pages", self.gcache_page_bytes),
+            ("temporary tables", self.temporary_table_bytes),
             ("quarantined data", self.quarantined_bytes),
             ("local backups", self.backup_bytes),
             ("other files", self.other_bytes),

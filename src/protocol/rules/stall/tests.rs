@@ -230,6 +230,8 @@ fn remove(tracker: &mut StallTracker, at: u64) {
 
 #[test]
 fn removed_member_returns_once_it_can_apply_and_is_closed() {
+    let full_of_temporary_tables =
+        StallSample { would_restart_make_room: true, ..isolated(Some(StallCause::DiskFull)) };
     let rows = [
         (isolated(None), Some((10, StallCommand::Rejoin))),
         (StallSample { is_writer: true, ..isolated(None) }, Some((60, StallCommand::RestartServer))),
@@ -237,6 +239,8 @@ fn removed_member_returns_once_it_can_apply_and_is_closed() {
         (StallSample { in_maintenance: true, ..isolated(Some(StallCause::Unknown)) }, None),
         (isolated(Some(StallCause::LongStatement(String::new()))), None),
         (isolated(Some(StallCause::DiskFull)), None),
+        (full_of_temporary_tables.clone(), Some((10, StallCommand::RestartToFreeDisk))),
+        (StallSample { in_maintenance: true, ..full_of_temporary_tables }, None),
         (StallSample { is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),
         (
             StallSample { wsrep: throttling(8).map(|w| w.with_self_isolation(true)), ..isolated(None) },

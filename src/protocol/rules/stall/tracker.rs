@@ -40,6 +40,8 @@ pub struct StallSample {
     /// See [`HandoverTracker::overdue`](crate::rules::writer::handover::HandoverTracker::overdue).
     pub overdue_handover: Option<HandoverReason>,
     pub is_ddl_in_progress: bool,
+    /// See [`would_restart_make_room`](crate::rules::disk_reserve::would_restart_make_room).
+    pub would_restart_make_room: bool,
     /// See [`super::is_vote_needed`].
     pub is_needed: bool,
     /// Whether the member's own records put it in maintenance mode.
@@ -56,6 +58,7 @@ pub enum StallCommand {
     StayOut,
     Rejoin,
     RestartServer,
+    RestartToFreeDisk,
 }
 
 /// The stall of the local member over time. All times are offsets from the same starting instant.
@@ -196,15 +199,18 @@ impl StallTracker {
         // The loss of quorum is the last event in the queue, and clears `wsrep_ready`.
         let has_applied_all = sample.wsrep.as_ref().is_some_and(|wsrep| !wsrep.ready && wsrep.local_recv_queue == 0);
         let can_rejoin = has_applied_all && !sample.is_writer && sample.obstacle.is_none();
-        // A restart does not repair a disk.
+        // A restart does not repair a disk, unless temporary tables have filled it.
         if has_disk_fault || is_progressing || can_rejoin {
             stall.progressed_at = now;
         }
+        let may_return = sample.is_needed || now >= self.removed_at + self.backoff;
         if sample.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) {
             // If this lasts, an agent has died between changing its marker file and `gmcast.isolate`. Clear both.
             (now >= self.removed_at + RESTART_DELAY).then_some(StallCommand::Rejoin)
         } else if can_rejoin {
-            (sample.is_needed || now >= self.removed_at + self.backoff).then_some(StallCommand::Rejoin)
+            may_return.then_some(StallCommand::Rejoin)
+        } else if sample.obstacle == Some(StallCause::DiskFull) && sample.would_restart_make_room {
+            may_return.then_some(StallCommand::RestartToFreeDisk)
         } else {
             (now >= stall.progressed_at + RESTART_DELAY).then_some(StallCommand::RestartServer)
         }

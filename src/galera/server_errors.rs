@@ -2,6 +2,7 @@
 //!
 //! Callers must first mask client-controlled text with [`crate::untrusted_log_text`].
 
+use crate::timestamp::Timestamp;
 use crate::untrusted_log_text::is_client_echo;
 
 const MAX_MESSAGE_CHARS: usize = 300;
@@ -19,6 +20,23 @@ pub fn error_messages(output: &str) -> impl Iterator<Item = String> {
             None => redact_and_truncate(message),
         })
     })
+}
+
+/// Returns the error messages of the last ten seconds of `output`, oldest first. Earlier ones are unrelated to its end.
+pub fn final_error_messages(output: &str) -> Vec<String> {
+    const PERIOD_MILLIS: u64 = 10_000;
+    let end = output.lines().rev().find_map(parse_line_time);
+    let is_final =
+        |line: &&str| end.zip(parse_line_time(line)).is_none_or(|(end, at)| end.millis_since(at) <= PERIOD_MILLIS);
+    let mut messages: Vec<String> = output.lines().rev().take_while(is_final).flat_map(error_messages).collect();
+    messages.reverse();
+    messages
+}
+
+/// Parses the start of a line such as `2026-01-02  3:04:05 0 [Note]`.
+fn parse_line_time(line: &str) -> Option<Timestamp> {
+    let mut words = line.split_whitespace();
+    Timestamp::parse(&format!("{}T{:0>8}Z", words.next()?, words.next()?))
 }
 
 /// Returns the message of a line that reports an error. The result may contain secrets.
@@ -54,6 +72,17 @@ mod tests {
     use super::*;
     use crate::table_test::check_all_rows;
     use crate::untrusted_log_text::copy_with_client_text_masked;
+
+    #[test]
+    fn final_errors_start_with_the_cause_of_the_crash() {
+        let log = "2026-01-02  9:54:00 0 [ERROR] long ago\n\
+                   2026-01-02  9:59:58 0 [ERROR] WSREP: Cannot create new cache page\n\
+                   2026-01-02 10:00:00 0 [ERROR] WSREP: Could not allocate memory\n\
+                   260102 10:00:01 [ERROR] mysqld got signal 6";
+        let expected =
+            ["WSREP: Cannot create new cache page", "WSREP: Could not allocate memory", "mysqld got signal 6"];
+        assert_eq!(final_error_messages(log), expected);
+    }
 
     #[test]
     fn first_error_is_the_cause_and_has_no_secret_or_client_text() {

@@ -332,12 +332,17 @@ impl fmt::Display for ClusterWarning {
                 )
             }
             ClusterWarning::RepeatedCrashesLastHour(member, crashes) => {
-                let end = crashes.last_exit.as_ref().map_or(String::new(), |end| format!(", last exit {end}"));
+                let end = crashes.last_exit.as_ref().map_or(String::new(), |end| format!(" with {end}"));
                 write!(
                     f,
-                    "{member}: mariadbd crashed {} times within {} s{end}: see its mariadb.err.log and the kernel log \
-                     (OOM)",
-                    crashes.last_hour_count, crashes.last_hour_span_secs
+                    "{member}: mariadbd crashed {} times within the last hour, most recently {} s ago{end}. See {}",
+                    crashes.last_hour_count,
+                    crashes.secs_since_last,
+                    if crashes.last_was_sigkill {
+                        "`galera-ctl events` and the kernel log (OOM)"
+                    } else {
+                        "its mariadb.err.log"
+                    }
                 )
             }
             ClusterWarning::PositionRegressed(member, regression) => write!(

@@ -71,8 +71,7 @@ impl Journal {
         }
         let recent: Vec<Timestamp> = crash_times.iter().copied().filter(|at| *at >= now.saturating_sub(HOUR)).collect();
         crash_stats.last_hour_count = u32::try_from(recent.len()).unwrap_or(u32::MAX);
-        crash_stats.last_hour_span_secs =
-            recent.first().zip(recent.last()).map_or(0, |(first, last)| last.millis_since(*first) / 1000);
+        crash_stats.secs_since_last = crash_times.last().map_or(0, |last| now.millis_since(*last) / 1000);
         (crash_stats, crash_times)
     }
 
@@ -150,7 +149,7 @@ impl Journal {
 /// Describes a `mariadbd.crashed` event by its exit status and, for a failed start, the error that caused it.
 fn describe_crash(event: &Value) -> Option<String> {
     let status = event.pointer("/details/status")?.as_str()?;
-    Some(match event.pointer("/details/start_error").and_then(Value::as_str) {
+    Some(match event.pointer("/details/first_error").and_then(Value::as_str) {
         Some(error) => format!("{status} (first error: {error})"),
         None => status.to_owned(),
     })
@@ -216,10 +215,10 @@ mod tests {
         let journal = Journal::in_dir(dir.path());
         let (crash_stats, crash_times) = journal.crash_history(Timestamp::parse("2026-11-21T09:30:00Z").unwrap());
         assert_eq!(
-            (crash_stats.consecutive, crash_stats.last_hour_count, crash_stats.last_hour_span_secs, crash_times.len()),
-            (0, 2, 60, 3)
+            (crash_stats.consecutive, crash_stats.last_hour_count, crash_stats.secs_since_last, crash_times.len()),
+            (0, 2, 19 * 60, 3)
         );
         let (later, _) = journal.crash_history(Timestamp::parse("2026-11-21T11:30:00Z").unwrap());
-        assert_eq!((later.last_hour_count, later.last_hour_span_secs), (0, 0));
+        assert_eq!(later.last_hour_count, 0);
     }
 }

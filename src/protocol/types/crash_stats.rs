@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 pub struct CrashStats {
     /// Number of crashes since the member was last Synced or deliberately stopped.
     pub consecutive: u32,
-    /// Human-readable description of the last crash: the exit status and, for a failed start, its first error.
+    /// Human-readable description of the last crash: the exit status and its first error.
     pub last_exit: Option<String>,
     pub last_was_sigkill: bool,
     /// Number of crashes in the last hour, even if the member was Synced between them.
     pub last_hour_count: u32,
-    /// Seconds between the first and the last crash of the last hour.
-    pub last_hour_span_secs: u64,
+    /// Seconds since the last crash; 0 if there was none.
+    pub secs_since_last: u64,
     /// Number of crashes since the agent started.
     pub total: u64,
 }

@@ -62,7 +62,7 @@ fn risk_warnings_start_at_their_thresholds() {
         ),
         (crashed(2, 2), None),
         (crashed(1, 3), Some("MemberCrashLoop: mysql/2: mariadbd crashed 3 times within the last 24 h.")),
-        (crashed(3, 4), Some("MemberCrashLoop: mysql/2: mariadbd crashed 3 times within 0 s")),
+        (crashed(3, 4), Some("MemberCrashLoop: mysql/2: mariadbd crashed 3 times within the last hour")),
         (with_tables(0, 0), None),
         (with_tables(5, 0), Some("UnsafeTables: tables with no primary key: x.t0, x.t1, x.t2 and 2 more.")),
         (with_tables(0, 1), Some("UnsafeTables: tables that are not InnoDB: x.t0.")),

@@ -3,7 +3,7 @@
 use galera::grastate::Grastate;
 use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
 use galera::position::Position;
-use galera::server_errors::error_messages;
+use galera::server_errors::{error_messages, final_error_messages};
 use serde_json::json;
 
 use crate::exit_codes::ProgramExit;
@@ -15,7 +15,7 @@ use crate::supervisor::running::RunningServer;
 use crate::supervisor::transitions::stop::{RemainingComponent, ServerExit, StopReason};
 use crate::supervisor::{Supervisor, SupervisorStage};
 
-/// Number of errors to report after the crash of a server that had started. Its earlier errors may be months old.
+/// Number of errors to report after the crash of a server that had started.
 const RECENT_ERROR_COUNT: usize = 3;
 
 impl Supervisor {
@@ -99,13 +99,16 @@ fn stopped_event(status: &ServerExitStatus, clean_position: Option<Position>) ->
         .with_journal(json!({ "status": status.description, "grastate": position }))
 }
 
-/// Builds the `mariadbd.crashed` log event. It quotes the first error of a failed start, which is its cause, or the
-/// last errors of a server that had started.
+/// Builds the `mariadbd.crashed` log event. It quotes the first error of a failed start, or the first of the errors that
+/// led to the crash of a server that had started. The later ones are consequences.
 fn crashed_event(status: &ServerExitStatus, server: &RunningServer, error_log: &str) -> LogEvent {
-    let messages: Vec<String> = error_messages(error_log).collect();
-    let start_error = messages.first().filter(|_| !server.sql_was_open);
-    let recent = messages.get(messages.len().saturating_sub(RECENT_ERROR_COUNT)..).unwrap_or_default();
-    let errors = start_error.cloned().unwrap_or_else(|| recent.join(" | "));
+    let messages: Vec<String> = match (server.sql_was_open, status.was_killed) {
+        (false, _) => error_messages(error_log).take(1).collect(),
+        (true, false) => final_error_messages(error_log).into_iter().take(RECENT_ERROR_COUNT).collect(),
+        // The server logs nothing about a SIGKILL.
+        (true, true) => Vec::new(),
+    };
+    let (first_error, errors) = (messages.first(), messages.join(" | "));
     let mode = format!("{:?}", server.process.start_mode);
     LogEvent::error("mariadbd.crashed", &[("status", &status.description), ("mode", &mode), ("errors", &errors)])
         .with_journal(json!({
@@ -113,6 +116,6 @@ fn crashed_event(status: &ServerExitStatus, server: &RunningServer, error_log: &
             "killed": status.was_killed,
             "mode": server.process.start_mode,
             "errors": errors,
-            "start_error": start_error,
+            "first_error": first_error,
         }))
 }

@@ -179,8 +179,8 @@ fn unrequested_exit_ends_the_supervisor() {
     let (evicted, crashed) =
         ("RequestEviction CleanUpAfterServer mariadbd.crashed", "CleanUpAfterServer mariadbd.crashed");
     let rows = [
-        (TestExecutor::synced(), true, false, evicted, r#"("errors", "b | c | d")"#),
-        (TestExecutor::synced(), false, true, crashed, r#"("errors", "b | c | d")"#),
+        (TestExecutor::synced(), true, false, evicted, r#"("errors", "a | b | c")"#),
+        (TestExecutor::synced(), false, true, crashed, r#"("errors", "a | b | c")"#),
         (TestExecutor::synced(), true, true, "CleanUpAfterServer mariadbd.stopped", ":9"),
         (TestExecutor::joining(), false, false, crashed, r#"("errors", "a")"#),
         (TestExecutor::joining(), true, true, crashed, r#"("errors", "a")"#),

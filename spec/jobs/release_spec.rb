@@ -59,8 +59,10 @@ RSpec.describe 'The release', type: :rendering do
           expect(lines.size).to be <= 10
           # galera-ctl finds the configuration of the member or arbitrator on its VM.
           next if job == 'diagnose' && lines.last == %(exec /var/vcap/packages/mariadb-galera/bin/galera-ctl diagnose "$@"\n)
-          expect(lines.last).to match(%r{\Aexec /var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+ --config /var/vcap/jobs/\S+\.yml})
-          config = lines.last[%r{--config /var/vcap/jobs/(\S+)}, 1]
+          # The writer's fence cannot exec its hook, because it must kill the server if the hook fails.
+          command = file == 'bin/on-view-change' ? "exec #{lines.grep(/galera-hook/).first}" : lines.last
+          expect(command).to match(%r{\Aexec /var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+ --config /var/vcap/jobs/\S+\.yml})
+          config = command[%r{--config /var/vcap/jobs/(\S+)}, 1]
           owner, path = config.split('/', 2)
           expect(jobs.fetch(owner)['templates'].values).to include(path)
         end

@@ -34,7 +34,7 @@ module Bench
 
     # Suspends the release's programs on the members, and uses MariaDB's default for reads. The proxies keep their writer.
     def as_plain_galera(cluster, &block)
-      signal = ->(name) { cluster.members.each { |member| @lab.exec(member, 'pkill', "-#{name}", '-x', 'galera-agent|galera-start') } }
+      signal = ->(name) { cluster.members.each { |member| @lab.exec(member, 'pkill', "-#{name}", '-x', 'galera-(agent|start|watchdog)') } }
       signal.call('STOP')
       with_sync_wait(cluster, 0, &block)
     ensure

@@ -6,7 +6,7 @@ module Chaos
   # Checks the invariants that must hold after all faults are repaired.
   class Invariants
     # Processes that may remain on a VM: its init, the lab's helpers and this release's daemons.
-    EXPECTED_PROCESSES = %w[init.sh sleep monit galera-start galera-agent galera-backup galera-proxy galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
+    EXPECTED_PROCESSES = %w[init.sh sleep monit galera-start galera-agent galera-backup galera-proxy galera-watchdog galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
 
     attr_reader :failures
 

@@ -11,7 +11,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   # Restore a healthy cluster, so that no example depends on the previous one.
   after do |example|
     next if example.exception
-    lab.members.each { |i| lab.exec(i, 'pkill', '-CONT', '-x', 'galera-agent') if lab.vm(i).up? }
+    lab.members.each { |i| resume_agent(i) if lab.vm(i).up? }
     reset_cluster
   end
 
@@ -128,8 +128,8 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     wait_healthy_among([1, 2])
     write(1, "of the new cluster #{SecureRandom.hex(4)}")
     # The agent of mysql/1 hangs and mysql/2 gets a new disk, so no reachable member knows of the new epoch.
-    lab.exec(1, 'pkill', '-STOP', '-x', 'galera-agent')
-    lab.exec(2, 'pkill', '-STOP', '-x', 'galera-agent')
+    suspend_agent(1)
+    suspend_agent(2)
     lab.power_on(0)
     lab.start(0, await: false)
     wait_detail('mysql/0', /a running member may be primary/)
@@ -140,7 +140,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     from = supervisor(0)['phase_elapsed_secs']
     wait('fifteen more evaluations on mysql/0') { lab.mariadbd(0) || supervisor(0)['phase_elapsed_secs'] >= from + 15 }
     expect(lab.mariadbd(0)).to be_nil
-    lab.exec(1, 'pkill', '-CONT', '-x', 'galera-agent')
+    resume_agent(1)
     # The operator explicitly accepts the loss of the old disk of mysql/2 and the extra commits of mysql/0.
     wait_detail('mysql/1', /is empty now, and may have been the most advanced/)
     result = force_bootstrap(1, 'mysql/1', 'mysql/0', 'mysql/2')

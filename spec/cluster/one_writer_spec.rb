@@ -15,7 +15,7 @@ RSpec.describe 'the single writer', type: :cluster do
   end
   after do
     lab.heal
-    lab.members.each { |member| lab.exec(member, 'pkill', '-CONT', '-x', 'galera-agent') }
+    lab.members.each { |member| resume_agent(member) }
     wait_healthy
   end
 
@@ -139,7 +139,7 @@ RSpec.describe 'the single writer', type: :cluster do
 
   it 'kills a writer that loses quorum while its agent hangs, before it can rejoin', :gate do
     server, session = lab.mariadbd(writer), connect(writer)
-    lab.exec(writer, 'pkill', '-STOP', '-x', 'galera-agent')
+    suspend_agent(writer)
     standbys.each { |standby| lab.cut_link(writer, standby) }
     wait('another writer') { standbys.include?(served_by('proxy/0')) }
     expect { session.query('SELECT COUNT(*) FROM ledger.entries') }.to raise_error(Lab::Connection::Lost)
@@ -175,7 +175,7 @@ RSpec.describe 'the single writer', type: :cluster do
   end
 
   it 'reports a cluster without a writer as down' do
-    standbys.each { |standby| lab.exec(standby, 'pkill', '-STOP', '-x', 'galera-agent') }
+    standbys.each { |standby| suspend_agent(standby) }
     # The agent's claim waits for this lock.
     lock = Lab::PersistentClient.new(lab.vm(writer), Lab::SOCKET_CLIENT)
     lock.query('BEGIN; SELECT term FROM mariadb_galera.writer FOR UPDATE; DO 1')

@@ -212,13 +212,13 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     it 'exits the agent and names the address when its port is in use' do
-      lab.exec(2, 'pkill', '-STOP', '-x', 'galera-agent')
+      suspend_agent(2)
       config = JSON.parse(lab.exec(2, 'cat', '/var/vcap/jobs/galera-agent/config/galera-agent.yml').out)
       lab.exec(2, 'sh', '-c', 'cat > /tmp/agent.yml', stdin: JSON.dump(config.merge('run_dir' => '/tmp/agent')))
       result = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-agent', '--config', '/tmp/agent.yml')
       expect([result.status, result.err]).to match([1, a_string_including('could not listen on 0.0.0.0:9200', 'in use')])
     ensure
-      lab.exec(2, 'pkill', '-CONT', '-x', 'galera-agent')
+      resume_agent(2)
     end
   end
 end

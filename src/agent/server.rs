@@ -17,6 +17,7 @@ use consistency::{definitions, errand_election};
 use host::agent_api::routes;
 use host::config::MemberConfig;
 use host::log;
+use host::program::watchdog;
 use socket2::SockRef;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
@@ -35,6 +36,8 @@ use crate::state::AgentState;
 
 /// Timeout for a request, including reading its body.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for which the runtime may not run before the agent is restarted. No handler blocks it.
+const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Keeps an agent reachable on a path that drops large packets, so that the other members can prove a recovery.
 const MAX_SEGMENT_BYTES: u32 = 1200;
@@ -64,6 +67,12 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
         .build()
         .context("could not create the async runtime")?;
     runtime.block_on(async {
+        tokio::spawn(async {
+            loop {
+                watchdog::heartbeat("http", HANG_TIMEOUT);
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            }
+        });
         let listener = TcpListener::from_std(listener).context("could not prepare the listener")?;
         // Let early requests queue until the first observation exists. Otherwise proxies would see a restarted agent as
         // unhealthy and disconnect the member's clients.

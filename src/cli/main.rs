@@ -8,7 +8,8 @@ use std::process::ExitCode;
 use cli::bin::{agent, arbitrator, bootstrap, ctl, ctl_shell_setup, drain, hook, proxy, smoke, start, stream};
 use host::print_line;
 use host::processes::child_command::own_program_command;
-use host::program::command_line;
+use host::program::{command_line, watchdog};
+use protocol::exit_codes::ProgramExit;
 
 type ProgramMain = fn() -> ExitCode;
 
@@ -36,6 +37,10 @@ fn main() -> ExitCode {
     if let Some(program) = args.next() {
         if program == "manuals" || program == "add-to-path" {
             return ctl_shell_setup::main();
+        }
+        if program == watchdog::SUBCOMMAND {
+            let result = watchdog::watch_parent(&args.next().unwrap_or_default().to_string_lossy());
+            return command_line::print_error_and_get_exit_code("galera-watchdog", result.map(|()| ProgramExit::Done));
         }
         let error = own_program_command("/proc/self/exe").arg0(program).args(args).exec();
         return command_line::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));

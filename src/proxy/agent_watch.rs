@@ -8,11 +8,13 @@ use anyhow::Result;
 use host::agent_api::client::block_on;
 use host::agent_api::routes::{INSTANCE_ID_HEADER, WRITER, WRITER_WAIT, WriterQuery, WriterStatusResponse};
 use host::agent_api::tls::install_crypto_provider;
+use host::program::watchdog;
 
 use super::config::{BackendMember, ProxyConfig};
 use super::routing::AgentReport;
 
 const REQUEST_TIMEOUT: Duration = WRITER_WAIT.saturating_mul(2);
+const HANG_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_mul(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Starts a thread that passes each report to `on_report`, until that returns `false`. `reaches_sql` is passed on to the
@@ -31,10 +33,11 @@ pub fn watch_agent(
         .no_proxy()
         .tls_certs_only([])
         .build()?;
-    let instance_id = member.id.clone();
+    let (instance_id, name) = (member.id.clone(), format!("agent-watch-{}", member.server_id));
     std::thread::Builder::new().name("agent-watch".into()).spawn(move || {
         let (mut revision, mut was_closed) = (None, false);
         loop {
+            watchdog::heartbeat(&name, HANG_TIMEOUT);
             let query = WriterQuery { revision, reaches_sql: reaches_sql.load(Ordering::Relaxed) };
             let (report, next) =
                 block_on(request_report(&client, query, &instance_id, AgentReport::Silent { was_closed }))

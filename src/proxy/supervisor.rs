@@ -9,7 +9,7 @@ use anyhow::{Result, bail};
 use host::log;
 use host::net::cert_reload::CertificateWatcher;
 use host::processes::ProcessHandle;
-use host::program::signals;
+use host::program::{signals, watchdog};
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::writer::WriterStatus;
@@ -23,6 +23,8 @@ use super::{haproxy, lifecycle};
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time that HAProxy gets to exit after each signal. Short, because SIGTERM does not wait for clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time after which the main loop counts as hung. Longer than its requests to HAProxy, and than a stop of HAProxy.
+const HANG_TIMEOUT: Duration = Duration::from_secs(12);
 
 enum ProxyEvent {
     Terminate,
@@ -50,6 +52,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
     };
     let mut monitor = HaproxyMonitor::start(config, &events)?;
     loop {
+        watchdog::heartbeat("routing", HANG_TIMEOUT);
         for event in inbox.recv_timeout(POLL_INTERVAL).into_iter().chain(inbox.try_iter()) {
             match event {
                 ProxyEvent::Terminate => return stop_haproxy(master),

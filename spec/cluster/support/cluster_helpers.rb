@@ -349,6 +349,10 @@ module ClusterSpec
     wait('the supervisors to exit') { lab.members.none? { |i| supervisor(i) } }
   end
 
+  # Suspends the agent until `resume_agent`. Its watchdog is suspended too, or it would have the agent restarted.
+  def suspend_agent(instance) = lab.exec(instance, 'pkill', '-STOP', '-x', 'galera-(agent|watchdog)')
+  def resume_agent(instance) = lab.exec(instance, 'pkill', '-CONT', '-x', 'galera-(agent|watchdog)')
+
   def start_all(instances = lab.members) = instances.each { |i| lab.monit(i, 'start', 'mariadb') }
 
   # Returns the mode of each mariadbd start on these members while the block runs.

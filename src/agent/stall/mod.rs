@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::log;
+use host::program::watchdog;
 use protocol::rules::stall::tracker::{StallCommand, StallSample, StallTracker};
 use protocol::rules::stall::{StalledMember, check_removal};
 use protocol::types::stall::{StallCause, WriteStall};
@@ -19,7 +20,7 @@ use self::sampler::StallSampler;
 use crate::failure_log::FailureLog;
 use crate::observer::disk_probe::DiskWriteProbe;
 use crate::state::AgentState;
-use crate::writer::server_gate::ServerGate;
+use crate::writer::server_gate::{HANG_TIMEOUT, ServerGate};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Time for which the metrics report a removal after the member has returned, so that a short one raises an alert.
@@ -70,6 +71,7 @@ impl StallWatchdog {
     fn run(mut self) {
         let mut failures = FailureLog::of_stall();
         loop {
+            watchdog::heartbeat("stall", HANG_TIMEOUT);
             failures.check(self.poll());
             std::thread::sleep(SAMPLE_INTERVAL);
         }

@@ -15,6 +15,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use host::agent_api::client::{AgentClient, block_on, describe_error};
 use host::agent_api::routes::{self, AcceptedResponse, WriterStatusResponse};
 use host::config::MemberConfig;
+use host::program::watchdog;
 use host::state::server_marker::ServerMarker;
 use host::{log, sql};
 use protocol::rules::health::MemberHealth;
@@ -142,6 +143,7 @@ impl WriterElection {
     fn run(mut self, wakeups: &Receiver<()>) {
         let (mut gate, mut failures) = (None, FailureLog::of_writer());
         loop {
+            watchdog::heartbeat("writer", server_gate::HANG_TIMEOUT);
             let result = self.poll(&mut gate);
             self.publish_status();
             let is_fast = failures.check(result).is_some() && Instant::now() < self.polls_fast_until;

@@ -23,6 +23,8 @@ const ER_KILL_DENIED_ERROR: u16 = 1095;
 const ER_NO_SUCH_TABLE: u16 = 1146;
 /// A claim waits for flow control and schema changes, like any commit.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time after which a thread that uses a gate counts as hung. A statement that times out ends the work of its round.
+pub(crate) const HANG_TIMEOUT: Duration = STATEMENT_TIMEOUT.saturating_mul(2);
 const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Time after which sessions that have not ended fail the attempt to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -13,6 +13,7 @@ use host::log;
 use host::program::command_line::{self, DaemonArgs};
 use host::program::daemon::Daemon;
 use host::program::startup_setup::{self, PathsToPrepare};
+use host::program::watchdog;
 use protocol::exit_codes::ProgramExit;
 
 /// Time allowed for `--stop`. Short, because the agent has no work to finish.
@@ -73,5 +74,8 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         return Ok(ProgramExit::Done);
     }
     let config_dirs = arguments.daemon.config.parent().map(Path::to_path_buf).into_iter().collect();
-    daemon.run_exclusively("agent", || server::serve(&config, member, config_dirs).map(|()| ProgramExit::Done))
+    daemon.run_exclusively("agent", || {
+        watchdog::spawn(&member.instance)?;
+        server::serve(&config, member, config_dirs).map(|()| ProgramExit::Done)
+    })
 }

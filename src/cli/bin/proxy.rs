@@ -11,6 +11,7 @@ use host::program::daemon::Daemon;
 use host::program::open_file_limit;
 use host::program::startup_setup::{self, PathsToPrepare};
 use host::program::unconfigured_job::UnconfiguredJob;
+use host::program::watchdog;
 use host::{config, log};
 use protocol::exit_codes::ProgramExit;
 use proxy::config::ProxyConfig;
@@ -102,7 +103,10 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         daemon.spawn_detached()?;
         return Ok(ProgramExit::Done);
     }
-    daemon.run_exclusively("proxy", || supervisor::supervise_haproxy(&config))
+    daemon.run_exclusively("proxy", || {
+        watchdog::spawn(&config.instance)?;
+        supervisor::supervise_haproxy(&config)
+    })
 }
 
 /// Stops the `galera-proxy` daemon, and then HAProxy if it is still running as an orphan.

@@ -45,6 +45,13 @@ impl ProcessHandle {
         ProcessHandle::from_pid(self.pid) == Some(*self)
     }
 
+    /// Returns whether any thread of the process is in uninterruptible sleep.
+    pub fn is_waiting_for_disk(&self) -> bool {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.pid)).into_iter().flatten().flatten();
+        let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+        stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with('D')))
+    }
+
     /// Sends a signal to the process. Does nothing if it has exited.
     pub fn send_signal(&self, signal: Signal) -> Result<()> {
         if !self.is_alive() {

@@ -9,3 +9,4 @@ pub mod signals;
 pub mod startup_failure_log;
 pub mod startup_setup;
 pub mod unconfigured_job;
+pub mod watchdog;

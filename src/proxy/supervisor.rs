@@ -114,6 +114,8 @@ struct HaproxyMonitor<'a> {
     members: Vec<WatchedMember>,
     /// The member that clients were last sent to, and when.
     last_served: (Option<&'a str>, Instant),
+    /// The member that the last poll sent new clients to. A reload of HAProxy resets its weight.
+    writer: Option<&'a str>,
     accepts_clients: bool,
     saturated_frontends: Vec<String>,
     saturation_checked_at: Instant,
@@ -133,6 +135,7 @@ impl<'a> HaproxyMonitor<'a> {
             config,
             members,
             last_served: (None, Instant::now()),
+            writer: None,
             accepts_clients: true,
             saturated_frontends: Vec::new(),
             saturation_checked_at: Instant::now(),
@@ -160,9 +163,11 @@ impl<'a> HaproxyMonitor<'a> {
             links.push(MemberLink { name: &member.name, report: &watched.report, recent_term, is_sql_port_open });
         }
         let current = config.members.iter().find(|member| snapshot.is_served_by(member));
-        let route = choose_route(&links, current.map(|member| member.name.as_str()));
+        let route = choose_route(&links, current.map(|member| member.name.as_str()).or(self.writer));
         let writer =
             config.members.iter().map(|member| member.name.as_str()).find(|name| route == WriterRoute::Serve(name));
+        // Once the writer has been unreachable, it may have restarted as a standby, and only an agent can tell.
+        self.writer = writer;
         let accepts_clients = writer.is_some() || should_hold_clients(&links, self.last_served.1.elapsed());
         haproxy::apply_commands(config, &snapshot.commands_for(&config.members, route, accepts_clients))?;
         if let Some(name) = writer {

@@ -156,7 +156,7 @@ RSpec.describe 'the single writer', type: :cluster do
     lab.cut_link('proxy/1', standbys.first)
     wait('status to report the writer as unreached') { ctl(writer, 'status').text.include?("no proxy reaches #{writer}") }
     expect(open_members).to eq([writer])
-    expect(ctl(writer, 'maintenance', 'off')).to be_ok
+    expect(ctl(writer, 'maintenance', 'off', '--force')).to be_ok
     wait('the role to move') { served_by('proxy/0') == standbys.last }
     lab.heal
     wait('the old writer to have lasting contact') { writer_status(writer)['proxy_contact'] == 'lasting' }

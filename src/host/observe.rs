@@ -114,8 +114,7 @@ pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
 
 /// Polls the local supervisor's status. A timeout is reported as [`SupervisorPollResult::Absent`].
 pub fn poll_supervisor(config: &MemberConfig) -> SupervisorPollResult {
-    try_poll_supervisor(&config.paths.run_dir)
-        .unwrap_or_else(|| SupervisorPollResult::Absent { reason: UNRESPONSIVE_MESSAGE.into() })
+    try_poll_supervisor(&config.paths.run_dir).unwrap_or_else(SupervisorPollResult::unresponsive)
 }
 
 /// Polls the local supervisor's status. Returns `None` if it is running but does not respond in time.
@@ -145,6 +144,3 @@ fn describe_absent_supervisor(error: &anyhow::Error) -> String {
         _ => format!("galera-start does not answer: {}", error.root_cause()),
     }
 }
-
-/// Reason reported for a supervisor that is running but does not respond.
-pub const UNRESPONSIVE_MESSAGE: &str = "galera-start is running but not responding: its disk may be hung";

@@ -4,7 +4,6 @@ use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use host::observe::UNRESPONSIVE_MESSAGE;
 use protocol::types::observation::SupervisorPollResult;
 
 /// Time that an observation waits for the supervisor's response.
@@ -62,10 +61,9 @@ impl SupervisorPoller {
 
     fn cached_response(&self) -> SupervisorPollResult {
         let cached = self.state.lock().ok().and_then(|state| state.last_response.clone());
-        cached.filter(|(at, _)| at.elapsed() < CACHED_STATUS_TTL).map_or_else(
-            || SupervisorPollResult::Absent { reason: UNRESPONSIVE_MESSAGE.into() },
-            |(_, response)| response,
-        )
+        cached
+            .filter(|(at, _)| at.elapsed() < CACHED_STATUS_TTL)
+            .map_or_else(SupervisorPollResult::unresponsive, |(_, response)| response)
     }
 }
 

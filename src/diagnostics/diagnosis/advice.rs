@@ -20,7 +20,7 @@ use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::Observation;
 use terminal::wrap_after_prefix;
 
-use super::cluster_finding::ClusterFinding;
+use super::cluster_finding::{ClusterFinding, NoAgentReachableCause};
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::MemberCode;
 use super::deadlock_step::DeadlockStep;
@@ -180,6 +180,8 @@ pub enum AutomaticAction {
     FinishStatement,
     /// The agents keep trying to elect a writer.
     ElectWriter,
+    /// A writer that no proxy reaches hands over, or else leaves the cluster.
+    ReplaceUnreachedWriter,
     /// A member that blocks the others leaves, and returns when it can apply writes.
     RemoveStalledMember,
     /// A recovery is already running and continues.
@@ -224,6 +226,11 @@ impl AutomaticAction {
             ),
             AutomaticAction::ElectWriter => {
                 "a healthy member becomes the writer once the old writer has closed and the member has caught up".into()
+            }
+            AutomaticAction::ReplaceUnreachedWriter => {
+                "another member becomes the writer within about 35 seconds, unless \
+                maintenance mode is on or a second member is unhealthy"
+                    .into()
             }
             AutomaticAction::FinishJoin => "the join continues, and needs no operator".into(),
             AutomaticAction::RemoveStalledMember => "a member that blocks the others leaves the cluster if they can \
@@ -757,6 +764,14 @@ pub(super) fn default_advice(finding: &ClusterFinding) -> OperatorAdvice {
             ),
             no_bootstrap,
         ),
+        F::WriterUnreached(_) => (
+            AutomaticAction::ReplaceUnreachedWriter,
+            step(
+                "on the writer's VM, check the firewall for the SQL port and port 9200, and whether the connection \
+                 tracking table is full",
+            ),
+            no_bootstrap,
+        ),
         F::FirstDeploy(_) => (
             Standard("the designated member is bootstrapped, once"),
             OperatorStep::DiagnoseAgain,
@@ -814,9 +829,21 @@ pub(super) fn default_advice(finding: &ClusterFinding) -> OperatorAdvice {
             ),
             never("Do not bootstrap while members disagree on the member list"),
         ),
-        F::NoAgentReachable { .. } => (
+        F::NoAgentReachable { likely_cause, .. } => (
             Standard(UNKNOWN_ACTION),
-            run("check the VMs, then the network, DNS, password and certificates between them", "bosh instances --ps"),
+            match likely_cause {
+                NoAgentReachableCause::CertificateExpired => run(
+                    "replace them as the section on expired certificates describes",
+                    "galera-ctl runbook rotate-certificates",
+                ),
+                NoAgentReachableCause::DnsFailure => {
+                    run("check the process bosh-dns on each VM", "bosh instances --ps")
+                }
+                _ => run(
+                    "check the VMs, then the network, DNS, password and certificates between them",
+                    "bosh instances --ps",
+                ),
+            },
             never("Do not assume that the database is down because its agents are unreachable"),
         ),
     };

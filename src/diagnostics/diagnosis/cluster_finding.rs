@@ -43,6 +43,8 @@ pub enum ClusterFinding {
     PrimaryNoUsableMember(Vec<String>),
     /// A primary component exists, but has no writer. Names the member that holds the role without being open, if any.
     PrimaryWithoutWriter(Option<String>),
+    /// The named writer is in the primary component, but the proxies cannot connect to it.
+    WriterUnreached(String),
     PrimaryWritesStalled(WriteStallCause),
     AgentsUnreachable {
         member_count: usize,
@@ -115,6 +117,10 @@ pub enum NoAgentReachableCause {
     /// Every agent responded, but with an invalid response or as the wrong instance.
     #[displaydoc("all agents return invalid responses: check password, certificates and addresses")]
     WrongCredentials,
+    #[displaydoc("the agents' TLS certificates have expired")]
+    CertificateExpired,
+    #[displaydoc("DNS does not resolve the members' names")]
+    DnsFailure,
     /// Every VM refused the connection, so the VMs are up and the agents are not.
     #[displaydoc("all VMs are up, but no agent is running on them")]
     AgentsNotRunning,
@@ -208,7 +214,9 @@ impl ClusterFinding {
             | Self::RecoveryInProgressStarting(_)
             | Self::RecoveryInProgressStopping(_)
             | Self::FirstDeploy(_) => ClusterCode::ClusterStarting,
-            Self::PrimaryNoUsableMember(_) | Self::PrimaryWithoutWriter(_) => ClusterCode::NoWriter,
+            Self::PrimaryNoUsableMember(_) | Self::PrimaryWithoutWriter(_) | Self::WriterUnreached(_) => {
+                ClusterCode::NoWriter
+            }
             Self::PrimaryWritesStalled(_) => ClusterCode::WritesStalled,
             Self::AgentsUnreachable { .. } | Self::DegradedToOne(_) | Self::Degraded { .. } => ClusterCode::Degraded,
             Self::MinorityOnly { .. } | Self::NoPrimaryReachable { .. } | Self::AllNonPrimaryPartitioned { .. } => {
@@ -271,6 +279,9 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::PrimaryWithoutWriter(holder) => {
                 f.write_str("the cluster has quorum, but no writer")?;
                 holder.as_ref().map_or(Ok(()), |holder| write!(f, ": {holder} has not finished opening or closing"))
+            }
+            ClusterFinding::WriterUnreached(writer) => {
+                write!(f, "the cluster has quorum, but new connections do not reach the writer, {writer}")
             }
             ClusterFinding::PrimaryNoUsableMember(members) => {
                 write!(

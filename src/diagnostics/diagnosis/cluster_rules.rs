@@ -8,7 +8,7 @@ use protocol::rules::missing_commits::holds_missing_commits;
 use protocol::rules::primary_component::PrimaryComponents;
 use protocol::rules::switchover::current_writer;
 use protocol::types::observation::{Observation, PollResult, PortProbe, StartMode, SupervisorPhase};
-use protocol::types::writer::WriterPhase;
+use protocol::types::writer::{ProxyContact, WriterPhase, WriterStatus};
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAction};
 use super::cluster_finding::{ClusterFinding, NoAgentReachableCause};
@@ -25,13 +25,14 @@ type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
-const RULES: [ClusterRule; 27] = [
+const RULES: [ClusterRule; 28] = [
     check_no_agent_reachable,
     check_config_mismatch,
     check_split_brain,
     check_commits_missing,
     check_nil_state_uuid,
     super::applier_deadlock::check_applier_deadlock,
+    check_writer_unreached,
     check_no_writer,
     data_difference_rules::check_members_differ,
     check_healthy,
@@ -77,7 +78,11 @@ pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> ClusterRuleMatc
 fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.observations.is_empty().then_some(())?;
     let zones: BTreeSet<&str> = snapshot.cluster.members.iter().filter_map(|m| m.az.as_deref()).collect();
-    let likely_cause = if snapshot
+    let likely_cause = if snapshot.peers.iter().any(|v| v.poll_result.is_expired_certificate()) {
+        NoAgentReachableCause::CertificateExpired
+    } else if snapshot.peers.iter().all(|v| v.poll_result.is_dns_failure()) {
+        NoAgentReachableCause::DnsFailure
+    } else if snapshot
         .peers
         .iter()
         .all(|v| matches!(v.poll_result, PollResult::InvalidResponse(_) | PollResult::WrongInstance(_)))
@@ -156,6 +161,31 @@ fn check_nil_state_uuid(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
     snapshot.primary_component()?;
     let nil = snapshot.primary_members().all(|(_, w)| w.cluster_state_uuid.is_none());
     nil.then(|| ClusterRuleMatch::new(ClusterFinding::NilStateUuid, snapshot.position_evidence()))
+}
+
+/// Matches if the proxies reach another member but not the one that holds the role, or if no member can connect to it.
+fn check_writer_unreached(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
+    let statuses = || snapshot.primary_members().filter_map(|(o, _)| o.writer.as_ref());
+    let name = statuses().max_by_key(|status| status.term)?.holder.as_ref()?;
+    let holder = snapshot.peers.iter().find(|peer| peer.member.name == *name)?;
+    let is_reached = |status: &WriterStatus| matches!(status.proxy_contact, ProxyContact::Lasting | ProxyContact::New);
+    let is_unreached = match holder.observation() {
+        Some(observation) => {
+            observation.writer.as_ref().is_some_and(|own| !is_reached(own)) && statuses().any(is_reached)
+        }
+        None => {
+            let (reachable_from, unreachable_from) = snapshot.split_peers_by_ability_to_reach(name);
+            let drops_connections = matches!(holder.poll_result, PollResult::NoResponse(_))
+                && !holder.poll_result.is_dns_failure()
+                && holder.galera_port != Some(PortProbe::Open);
+            drops_connections && reachable_from.is_empty() && !unreachable_from.is_empty()
+        }
+    };
+    is_unreached.then(|| {
+        let matched =
+            ClusterRuleMatch::new(ClusterFinding::WriterUnreached(name.clone()), snapshot.unhealthy_evidence());
+        ClusterRuleMatch { confidence: Some(DiagnosisConfidence::Unconfirmed), ..matched }
+    })
 }
 
 /// Matches if some member could accept clients, but none is the writer. One poll cannot tell that from a handover.
@@ -270,9 +300,15 @@ fn check_agents_unreachable(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMat
     let healthy = snapshot.unhealthy_members().all(|m| unreachable.contains(&m.name));
     let counted = snapshot.unreachable.iter().all(|v| snapshot.is_in_primary_component(v));
     (complete && healthy && counted && !unreachable.is_empty()).then(|| {
+        let is_writer_silent = current_writer(snapshot.peers).is_some_and(|writer| unreachable.contains(&writer.name));
         let finding = ClusterFinding::AgentsUnreachable { member_count, unreachable };
         let steps = advice::steps_for_members(snapshot, snapshot.unhealthy_members());
-        let advice = OperatorAdvice { steps, ..advice::default_advice(&finding) };
+        let mut advice = OperatorAdvice { steps, ..advice::default_advice(&finding) };
+        if is_writer_silent {
+            advice.automatic_action = AutomaticAction::Standard(
+                "the writer cannot hand over until its agent is back. Clients are served unless a handover had begun",
+            );
+        }
         ClusterRuleMatch::new(finding, snapshot.unreachable_evidence()).with_advice(advice)
     })
 }

@@ -62,11 +62,16 @@ impl HealthClass {
 
     /// Returns the class of a primary component that commits nothing.
     pub(super) fn of_blocked_writes(advice: &OperatorAdvice) -> HealthClass {
-        use AutomaticAction::{ElectWriter, FinishJoin, FinishStatement, RemoveStalledMember, RestartDonors};
+        use AutomaticAction::{
+            ElectWriter, FinishJoin, FinishStatement, RemoveStalledMember, ReplaceUnreachedWriter, RestartDonors,
+        };
         match advice.automatic_action {
-            ElectWriter | FinishJoin | FinishStatement | RemoveStalledMember | RestartDonors(_) => {
-                HealthClass::DownRecoverable
-            }
+            ElectWriter
+            | FinishJoin
+            | FinishStatement
+            | RemoveStalledMember
+            | ReplaceUnreachedWriter
+            | RestartDonors(_) => HealthClass::DownRecoverable,
             _ => HealthClass::DownNeedsOperator,
         }
     }

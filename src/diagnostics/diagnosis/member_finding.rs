@@ -21,6 +21,8 @@ pub enum MemberFinding {
     /// A different BOSH instance answered at the member's address. Holds the poll error.
     IdentityMismatch(String),
     AgentUnreachableBadResponse,
+    AgentUnreachableCertificateExpired,
+    AgentUnreachableNameUnresolved,
     ReleaseNotUnderstood(UnknownFormat),
     /// The agent is unreachable, but the member is in the primary component or its Galera port is open.
     AgentUnreachableServerUp {
@@ -213,6 +215,8 @@ impl MemberFinding {
             Self::MemberOk => MemberCode::MemberOk,
             Self::IdentityMismatch(_)
             | Self::AgentUnreachableBadResponse
+            | Self::AgentUnreachableCertificateExpired
+            | Self::AgentUnreachableNameUnresolved
             | Self::ReleaseNotUnderstood(_)
             | Self::AgentUnreachableServerUp { .. }
             | Self::AgentUnreachableJobsStopped
@@ -299,6 +303,8 @@ impl fmt::Display for MemberFinding {
             MemberFinding::IdentityMismatch(reason) => f.write_str(reason),
             MemberFinding::ReleaseNotUnderstood(error) => error.fmt(f),
             MemberFinding::AgentUnreachableBadResponse => f.write_str("the agent returned an invalid response"),
+            MemberFinding::AgentUnreachableCertificateExpired => f.write_str("a TLS certificate has expired"),
+            MemberFinding::AgentUnreachableNameUnresolved => f.write_str("DNS does not resolve its name"),
             MemberFinding::AgentUnreachableServerUp { in_primary_component: true } => {
                 f.write_str("the agent is not responding, but the member is in the primary component")
             }

@@ -28,19 +28,25 @@ impl MemberRemedy {
         let check = |text| MemberRemedy { text, command: None };
         match finding {
             F::MemberLost(_) | F::AgentUnreachableNoPeerToAsk => run(
-                "if its VM is gone, run this and choose \"Recreate VM without waiting\", which reattaches its disk if \
-                 that still exists. Otherwise repair the network",
+                "repair the network if its VM still exists. If the VM is gone, run this and choose \"Recreate VM without \
+                 waiting\", which reattaches its disk if that still exists",
                 "bosh cck",
             ),
             F::AgentUnreachableBadResponse | F::AgentUnreachableServerUp { .. } | F::AgentUnreachableJobsStopped => {
-                run("restart its agent, which does not affect MariaDB. On its VM, run", "monit restart galera-agent")
+                run(
+                    "check that port 9200 is open, and restart its agent, which does not affect MariaDB. On its VM, run",
+                    "monit restart galera-agent",
+                )
             }
             F::ReleaseNotUnderstood(_) => run(
                 "only consecutive releases run together, so deploy the one that the others run",
                 "galera-ctl runbook update-release",
             ),
             F::ObserverPartitioned(_) => check("check the network of this VM"),
-            F::IdentityMismatch(_) => check("check DNS and the member addresses"),
+            F::IdentityMismatch(_) | F::AgentUnreachableNameUnresolved => check("check DNS and the member addresses"),
+            F::AgentUnreachableCertificateExpired => {
+                run("replace the certificates", "galera-ctl runbook rotate-certificates")
+            }
             F::StuckAtStartup { .. }
             | F::MinorityPartitioned
             | F::NonPrimary
@@ -48,7 +54,9 @@ impl MemberRemedy {
             | F::WritesStalled(WriteStall { cause: StallCause::Flapping, .. }) => {
                 check("repair the network to this member, port 4567")
             }
-            F::DiskFull(..) => run("free space or repair the storage. On its VM, run", "df -h && dmesg | tail"),
+            F::DiskFull(..) => {
+                run("free space or repair the storage. On its VM, run", "df -h && df -i && dmesg | tail")
+            }
             F::TableMissing(_) => {
                 run("no Synced member has all tables. Restore them from a backup", "galera-ctl runbook one-table")
             }
@@ -91,10 +99,14 @@ impl MemberRemedy {
                 removal: Removal::Refused(_),
                 ..
             }) => run("end the session that holds the lock with KILL. To find it, run on its VM", PROCESSLIST_COMMAND),
-            F::WritesStalled(WriteStall { cause: StallCause::Unknown, removal: Removal::Refused(_), .. })
-            | F::CausingFlowControl { .. } => {
+            F::WritesStalled(WriteStall { cause: StallCause::Unknown, removal: Removal::Refused(_), .. }) => {
                 run("check its disk, and look for long statements. On its VM, run", PROCESSLIST_COMMAND)
             }
+            F::CausingFlowControl { .. } => run(
+                "if two other members are Synced, stopping it with `bosh stop` restores their speed. To find the cause, \
+                 check its disk, and look for long statements on its VM",
+                PROCESSLIST_COMMAND,
+            ),
             F::DonorReadLocked { .. } => run(
                 "unless a backup is running, find the session that holds the lock. On its VM, run",
                 PROCESSLIST_COMMAND,

@@ -108,6 +108,14 @@ fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> Member
     match &peer.poll_result {
         PollResult::WrongInstance(_) => MemberFinding::IdentityMismatch(peer.unreachable_reason().unwrap_or_default()),
         PollResult::UnknownFormat(error) => MemberFinding::ReleaseNotUnderstood(error.clone()),
+        result if result.is_expired_certificate() => MemberFinding::AgentUnreachableCertificateExpired,
+        // BOSH also removes the name of a VM that it has deleted.
+        result
+            if result.is_dns_failure()
+                && (snapshot.observations.is_empty() || snapshot.is_in_primary_component(peer)) =>
+        {
+            MemberFinding::AgentUnreachableNameUnresolved
+        }
         PollResult::InvalidResponse(_) => MemberFinding::AgentUnreachableBadResponse,
         _ if snapshot.is_in_primary_component(peer) => {
             MemberFinding::AgentUnreachableServerUp { in_primary_component: true }

@@ -74,6 +74,7 @@ pub enum ClusterWarning {
     /// A TLS certificate has expired or expires soon. Holds the one that expires first, and the members that use it.
     CertificateExpiring(CertificateExpiry, Vec<String>),
     SupervisorNotRunning(Vec<String>),
+    SupervisorNotResponding(Vec<String>),
     MixedVersions {
         /// True if `versions` lists Galera versions, false if it lists versions of this release.
         is_galera_version: bool,
@@ -194,7 +195,7 @@ impl ClusterWarning {
             | Self::UnfinishedOperation(_) => WarningCode::Maintenance,
             Self::ClockSkew { .. } => WarningCode::ClockSkew,
             Self::CertificateExpiring(..) => WarningCode::CertificateExpiring,
-            Self::SupervisorNotRunning(_) => WarningCode::SupervisorNotRunning,
+            Self::SupervisorNotRunning(_) | Self::SupervisorNotResponding(_) => WarningCode::SupervisorNotRunning,
             Self::RepeatedCrashesLastHour(..) | Self::RepeatedCrashesLastDay(..) => WarningCode::MemberCrashLoop,
             Self::PositionRegressed(..) | Self::SstNotSynced(_) => WarningCode::DiskUnreliable,
             Self::DataQuarantined { .. } | Self::DataQuarantinedByRestore { .. } => WarningCode::DataQuarantined,
@@ -321,6 +322,12 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::SupervisorNotRunning(members) => write!(
                 f,
                 "mariadbd is running without its supervisor, galera-start, on {}: run `monit start mariadb`",
+                format_names(members)
+            ),
+            ClusterWarning::SupervisorNotResponding(members) => write!(
+                f,
+                "the supervisor does not respond on {}: run `pkill -KILL -x galera-start` there. monit restarts it, and \
+                 mariadbd keeps running",
                 format_names(members)
             ),
             ClusterWarning::MixedVersions { is_galera_version, versions } => {

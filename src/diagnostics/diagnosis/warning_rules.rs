@@ -9,7 +9,7 @@ use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::datadir::{ABANDONED_PREFIX, FileState, QUARANTINE_PREFIX};
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::epoch::merge_epoch_histories;
-use protocol::types::observation::{Observation, PeerStatus};
+use protocol::types::observation::{Observation, PeerStatus, SupervisorPollResult};
 
 use super::cluster_finding::ClusterFinding;
 use super::cluster_rules::find_config_mismatches;
@@ -75,9 +75,15 @@ fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     };
     let full = snapshot.member_names_where(|o| datadir_full_or_write_fault(o).is_some());
     warn_about(if full.len() > 1 { full } else { Vec::new() }, ClusterWarning::SeveralDisksFull);
+    let is_hung = |o: &Observation| o.supervisor == SupervisorPollResult::unresponsive();
     warn_about(
-        snapshot.member_names_where(|o| o.process.is_some() && o.supervisor.status().is_none()),
+        snapshot.member_names_where(|o| o.process.is_some() && o.supervisor.status().is_none() && !is_hung(o)),
         ClusterWarning::SupervisorNotRunning,
+    );
+    // The supervisor waits for a hung disk, which has its own finding.
+    warn_about(
+        snapshot.member_names_where(|o| is_hung(o) && o.monitoring.host.datadir_write_error.is_none()),
+        ClusterWarning::SupervisorNotResponding,
     );
     let writable = || snapshot.observations.iter().filter(|o| datadir_full_or_write_fault(o).is_none());
     let low_space = |o: &&Observation| {

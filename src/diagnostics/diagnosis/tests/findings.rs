@@ -192,6 +192,42 @@ fn causes_of_missing_primary_are_distinguished() {
     ]);
 }
 
+#[test]
+fn service_is_not_promised_while_connections_do_not_reach_the_writer() {
+    use protocol::types::writer::{ProxyContact, WriterStatus};
+    let member = |n, proxy_contact| {
+        primary_of_three(n).with(|o| o.writer = Some(WriterStatus { proxy_contact, ..writer_status(n, Some(2)) }))
+    };
+    let (reached, lost) = (|n| member(n, ProxyContact::Lasting), |n| member(n, ProxyContact::Lost));
+    let beside =
+        |writer| vec![reachable(cut_off_from(reached(0), &[2])), reachable(cut_off_from(reached(1), &[2])), writer];
+    let rows = [
+        (all_reachable([reached(0), reached(1), lost(2)]), NoWriter, "its SQL port is blocked"),
+        (all_reachable([lost(0), lost(1), lost(2)]), Healthy, "the proxies are not deployed yet"),
+        (beside(unreachable_peer(2)), NoWriter, "it accepts no new connections"),
+        (beside(PeerStatus { galera_port: Some(PortProbe::Open), ..refusing_peer(2) }), Degraded, "its agent is down"),
+    ];
+    check_all_rows(rows, |(peers, expected, case)| {
+        assert_eq!(diagnosed_code(&cluster_of_size(3), &peers), expected, "{case}")
+    });
+}
+
+#[test]
+fn cause_that_hides_all_agents_is_named() {
+    let rows = [
+        (
+            PollResult::InvalidResponse("invalid peer certificate: certificate expired".into()),
+            "certificates have expired",
+        ),
+        (PollResult::InvalidResponse("received fatal alert: CertificateExpired".into()), "certificates have expired"),
+        (PollResult::NoResponse("DNS lookup of a.bosh timed out".into()), "DNS does not resolve"),
+    ];
+    check_all_rows(rows, |(poll_result, expected)| {
+        let peers = [0, 1, 2].map(|n| PeerStatus { poll_result: poll_result.clone(), ..unreachable_peer(n) });
+        assert!(diagnose(&cluster_of_size(3), &peers).finding.to_string().contains(expected));
+    });
+}
+
 // Covers: S5, S8
 #[test]
 fn member_that_answers_in_any_way_is_not_lost() {

@@ -279,6 +279,13 @@ pub enum SupervisorPollResult {
 }
 
 impl SupervisorPollResult {
+    /// The result for a supervisor that is running, but does not respond.
+    pub fn unresponsive() -> SupervisorPollResult {
+        SupervisorPollResult::Absent {
+            reason: "galera-start is running but not responding: its disk may be hung".into(),
+        }
+    }
+
     pub fn status(&self) -> Option<&SupervisorStatus> {
         match self {
             SupervisorPollResult::Present(supervisor) => Some(supervisor),

@@ -49,6 +49,18 @@ impl fmt::Display for PollResult {
     }
 }
 
+impl PollResult {
+    /// Returns whether either side rejected the other's certificate as expired. rustls reports `certificate expired` for
+    /// the agent's, and the alert `CertificateExpired` for the caller's.
+    pub fn is_expired_certificate(&self) -> bool {
+        matches!(self, PollResult::InvalidResponse(reason) if reason.to_ascii_lowercase().contains("expired"))
+    }
+
+    pub fn is_dns_failure(&self) -> bool {
+        matches!(self, PollResult::NoResponse(reason) if reason.contains("DNS lookup"))
+    }
+}
+
 impl PeerStatus {
     pub fn from_observation(member: &Member, observation: Observation) -> PeerStatus {
         PeerStatus::from_poll_result(member, PollResult::Ok(Arc::new(observation)))

@@ -409,7 +409,16 @@ fn check_last_member_leave(
         return if has_arbitrator { Err(LeaveRefused::OnlyArbitratorRemains) } else { Ok(LeaveAllowed::SoleMember) };
     }
     // Members that never joined do not count, or a failed scale-out would block the deploy that repairs it.
-    let is_stopped = |member: &&Member| own.member_state.known_member(member).is_some_and(|known| !known.deleted);
+    let maintenance =
+        ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation).chain([own]));
+    let known = |member: &Member| own.member_state.known_member(member);
+    let is_scaling_down = configured.iter().filter_map(known).any(|known| known.deleted);
+    let is_stopped = |member: &&Member| {
+        // BOSH deletes a member whose VM is gone without a drain, so only the operator can say that it will not return.
+        // In any other deploy, this member's next configuration still lists it.
+        let is_named = maintenance.active_scopes().contains(&MaintenanceScope::Member(member.name.clone()));
+        !(is_named && is_scaling_down) && known(member).is_some_and(|known| !known.deleted)
+    };
     let stopped: Vec<String> = configured.iter().filter(is_stopped).map(|member| member.name.clone()).collect();
     if intent.restarts && !stopped.is_empty() {
         return Err(LeaveRefused::WouldNotRestart(stopped));
@@ -1087,6 +1096,18 @@ mod tests {
             (after_departures(&[0], [false, false]), UPDATE, "the whole cluster is being stopped"),
             (after_departures(&[0], [false, false]), RESTART, "wait for the stopped members (mysql/1, mysql/2)"),
             (after_departures(&[0], [true, false]), RESTART, "wait for the stopped members (mysql/2)"),
+            (
+                after_departures(&[0], [true, false])
+                    .with_maintenance_records(&[maintenance_on_record(member_maintenance_scope(2), 1)]),
+                RESTART,
+                "yes: all others have left",
+            ),
+            (
+                after_departures(&[0], [false, false])
+                    .with_maintenance_records(&[1, 2].map(|n| maintenance_on_record(member_maintenance_scope(n), 1))),
+                RESTART,
+                "wait for the stopped members (mysql/1, mysql/2)",
+            ),
             (
                 after_departures(&[0], [false, false])
                     .with(|o| o.member_state.peers.known_members = known_members(&[0])),

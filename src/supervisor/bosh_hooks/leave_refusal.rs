@@ -14,8 +14,8 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
         }
         LeaveRefused::WouldNotRestart(_) => {
             "Start them first with `bosh start`. To stop the whole cluster, run `bosh stop` without --hard first. To \
-             accept an outage, run `galera-ctl maintenance on --reason TEXT` and try again. Afterwards, run \
-             `galera-ctl maintenance off --force` and follow `galera-ctl status`"
+             accept an outage, run `galera-ctl maintenance on --reason TEXT` and try again. While BOSH \
+             then waits in post-start, run `galera-ctl maintenance off --force` and follow `galera-ctl status`"
         }
         LeaveRefused::OnlyArbitratorRemains => {
             "Stop the arbitrator with `bosh stop --no-converge`, try again, and then start the arbitrator"

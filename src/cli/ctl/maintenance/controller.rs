@@ -108,11 +108,15 @@ impl<'a> MaintenanceController<'a> {
         let revision = maintenance.records().next_revision(&request.scope);
         let same = current.filter(|n| request.matches_record(n)).cloned();
         let record = same.unwrap_or_else(|| request.to_record(current, revision, now, &in_flight));
-        let acks = self.broadcast_records(
-            &peers,
-            &maintenance.records().clone().with_record(record.clone()),
-            request.replace,
-        )?;
+        // An operator names a member that is gone, so it is neither waited for nor required to acknowledge.
+        let is_named = |name: &str| request.scope == MaintenanceScope::Member(name.to_owned());
+        let is_lost = |peer: &PeerStatus| peer.observation().is_none() && is_named(&peer.member.name);
+        let recipients: Vec<PeerStatus> = peers.iter().filter(|peer| !is_lost(peer)).cloned().collect();
+        let records = maintenance.records().clone().with_record(record.clone());
+        let acks = self.broadcast_records(&recipients, &records, request.replace)?;
+        for lost in peers.iter().filter(|peer| is_lost(peer)) {
+            print_line!("{} is not reachable. It copies the change if it returns.", lost.member.name);
+        }
         print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), member_lists::render_acknowledgements(&acks));
         if !in_flight.is_empty() {
             print_line!(
@@ -240,10 +244,9 @@ impl<'a> MaintenanceController<'a> {
         let body = MaintenanceUpdateBody { records, replace_unreadable };
         let send = |member: &Member| self.client.post::<_, AcceptedResponse>(member, routes::MAINTENANCE, &body);
         std::thread::scope(|scope| {
-            let handles: Vec<_> = self
-                .members()
-                .into_iter()
-                .map(|member| {
+            let handles: Vec<_> = peers
+                .iter()
+                .map(|PeerStatus { member, .. }| {
                     scope.spawn(move || {
                         loop {
                             match send(member) {

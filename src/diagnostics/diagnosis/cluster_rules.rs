@@ -175,9 +175,7 @@ fn check_writer_unreached(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch
         }
         None => {
             let (reachable_from, unreachable_from) = snapshot.split_peers_by_ability_to_reach(name);
-            let drops_connections = matches!(holder.poll_result, PollResult::NoResponse(_))
-                && !holder.poll_result.is_dns_failure()
-                && holder.galera_port != Some(PortProbe::Open);
+            let drops_connections = holder.is_vm_silent() && !holder.poll_result.is_dns_failure();
             drops_connections && reachable_from.is_empty() && !unreachable_from.is_empty()
         }
     };

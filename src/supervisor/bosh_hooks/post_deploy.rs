@@ -1,6 +1,8 @@
 //! BOSH `post-deploy` hook: checks that the whole cluster is healthy. BOSH runs it on all instances at once.
 
-use anyhow::{Context, Result, bail};
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail, ensure};
 use diagnostics::diagnosis::diagnose;
 use diagnostics::member_table;
 use galera::wsrep::WsrepStatus;
@@ -18,14 +20,19 @@ use crate::coordinator::check_write_replicates;
 
 /// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
 /// all of them. Fails if no member makes progress for `timeouts.post_deploy`.
+///
+/// BOSH also runs this hook after `bosh cck`, while it holds the deployment's lock. So if only VMs that do not answer at
+/// all are missing, it fails after `timeouts.drain_unhealthy_peer`.
 pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
     let (mut progress, mut logger) = (ClusterJoinProgressTracker::new(), ThrottledWaitLogger::new());
-    let client = AgentClient::from_config(config);
+    let (client, mut lost_since) = (AgentClient::from_config(config), None::<Instant>);
     loop {
         let own = observe::observe_local_member(config)?;
         let others = AgentClient::poll_peers(config, false);
         let peer_summary = PeersByAvailability::from_peers(&own, &others);
         let is_serving = own.wsrep.as_ref().is_some_and(WsrepStatus::can_serve_clients);
+        // A member in the view is alive, even if DNS does not resolve its name.
+        let in_view = own.wsrep.as_ref().map_or(0, |wsrep| wsrep.data_member_count() as usize);
         let me = config.self_and_peers()?.0;
         let peers: Vec<PeerStatus> = std::iter::once(PeerStatus::from_observation(me, own)).chain(others).collect();
         if is_serving && peer_summary.all_serving_or_left() {
@@ -34,9 +41,18 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
             return Ok(ProgramExit::Done);
         }
         progress.on_poll(peers.iter().filter_map(PeerStatus::observation));
-        if progress.stalled_for() >= config.timeouts.post_deploy {
+        let is_gone = |name: &str| peers.iter().any(|peer| peer.member.name == name && peer.is_vm_silent());
+        let awaits_only_lost_vms = is_serving
+            && in_view <= peer_summary.serving.len() + 1
+            && peer_summary.joining.is_empty()
+            && peer_summary.unhealthy.is_empty()
+            && peer_summary.unreachable.iter().all(|(name, _)| is_gone(name));
+        lost_since = awaits_only_lost_vms.then(|| lost_since.unwrap_or_else(Instant::now));
+        let has_lost_vm = lost_since.is_some_and(|since| since.elapsed() >= config.timeouts.drain_unhealthy_peer);
+        if has_lost_vm || progress.stalled_for() >= config.timeouts.post_deploy {
             let diagnosis = diagnose(&config.cluster, &peers);
             print_line!("{}\n{diagnosis}", member_table::render_member_table(&peers));
+            ensure!(!has_lost_vm, "the cluster runs without a member whose VM does not answer; {peer_summary}");
             bail!(
                 "the cluster is incomplete and no member has made progress for {} s: {}",
                 config.timeouts.post_deploy.as_secs(),

@@ -76,6 +76,12 @@ impl PeerStatus {
         matches!((&self.poll_result, self.galera_port), (PollResult::ConnectionRefused, Some(PortProbe::Refused)))
     }
 
+    /// Returns whether nothing answers at the member's address, as when its VM is off or has been deleted.
+    pub fn is_vm_silent(&self) -> bool {
+        let has_port_answered = matches!(self.galera_port, Some(PortProbe::Open | PortProbe::Refused));
+        matches!(self.poll_result, PollResult::NoResponse(_)) && !has_port_answered
+    }
+
     pub fn supervisor_status(&self) -> Option<&super::SupervisorStatus> {
         self.observation()?.supervisor.status()
     }

@@ -46,16 +46,24 @@ RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
     expect(ctl(0, 'status').text).not_to match(/maintenance/i)
   end
 
-  it 'stops a rename with migrated_from at the first member, and completes it with the advised steps' do
-    write(0, 'before the rename')
-    renamed = { azs: azs, migrated_from: [{ 'name' => 'mysql' }], name: 'db' }
-    expect { deploy_with(**renamed) }.to raise_error(Lab::TaskError, /pre-start.*was renamed.*Do not deploy the previous manifest/m)
-    write(1, 'after the refusal')
-    lab.members.each { |member| lab.stop(member) }
-    deploy_with(**renamed)
-    lab.start
+  # Follows the same section, for a deploy that also removes all other members.
+  it 'scales down to one member while another is lost' do
+    lab.power_off(lost = lab.members.last)
+    wait_healthy(lab.members - [lost])
+    expect { lab.agent(0).run_script('post-deploy') }.to raise_error(Lab::Error, /VM does not answer.*#{lost}/m)
+    expect(ctl(0, 'maintenance', 'on', lost, '--reason', 'deleted')).to be_ok
+    write(0, 'before scaling down')
+    deploy_with(azs: azs.first(1), instances: 1)
     expect_nothing_lost
-    wait('a write through the proxies') { lab.sql_through_proxies("INSERT INTO ledger.entries VALUES ('renamed')").ok? }
-    wait('the status to be Healthy') { ctl(0, 'status').ok? }
+    deploy_with(azs: %w[z1 z2 z3])
+    wait_peers_known
+  end
+
+  # The lab's director does not model what a real one does afterwards, so this example is the last.
+  it 'refuses a rename with migrated_from at the first member, while the others keep serving' do
+    renamed = { azs: azs, migrated_from: [{ 'name' => 'mysql' }], name: 'db' }
+    expect { deploy_with(**renamed) }.to raise_error(Lab::TaskError, /pre-start.*renamed, which is not supported.*Do not deploy/m)
+    write(1, 'after the refusal')
+    expect(ctl(1, 'runbook', 'change-topology').text).to include('bosh ignore db/0')
   end
 end

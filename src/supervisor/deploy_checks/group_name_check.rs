@@ -1,6 +1,9 @@
 //! Refuses to start a member whose instance group was renamed with `migrated_from` while the cluster runs.
 //!
 //! Members address each other by name, and BOSH publishes an instance's new DNS name only when it updates that instance.
+//!
+//! `pre-start` is the first hook that knows both names. An error in a template would not be early enough either: the
+//! director renames its instances while it plans the deploy (`InstancePlanFactory#desired_existing_instance_plan`).
 
 use anyhow::{Result, bail};
 use host::agent_api::client::AgentClient;
@@ -23,13 +26,10 @@ pub fn ensure_group_not_renamed(config: &MemberConfig) -> Result<()> {
     let Some(peer) = peers.iter().find(|peer| has_old_name(peer) && is_primary_with_complete_data(peer)) else {
         return Ok(());
     };
-    let stops: Vec<_> =
-        config.cluster.members.iter().map(|m| format!("`bosh stop --no-converge {}`", m.name)).collect();
     bail!(
-        "the instance group was renamed, but {} still serves under its old name. Do not deploy the previous manifest: \
-         BOSH would delete the members. The rename needs an outage: run {}, deploy this manifest again, and run \
-         `bosh start`",
-        peer.member.name,
-        stops.join(", ")
+        "the instance group was renamed, which is not supported, and {} still serves under its old name. Do not deploy \
+         the previous manifest or run `bosh start`: BOSH would delete the members. For the way out, run \
+         `galera-ctl runbook change-topology` on a member",
+        peer.member.name
     )
 }

@@ -44,11 +44,13 @@ impl JournalMonitor {
         }
         if self.reader_thread.is_none() && (self.next_read_at <= Some(now) || !self.pending_events.is_empty()) {
             let journal = Journal::in_dir(&config.paths.state_dir);
+            let agent_journal = Journal::for_agent(&config.paths.state_dir);
             let pending_events = std::mem::take(&mut self.pending_events);
             let read_journal = move || {
                 pending_events.into_iter().for_each(|event| record_detected_event(&journal, event));
                 let started_at = Instant::now();
-                (compute_journal_stats(&journal.read_recent_events(), clock::now()), started_at.elapsed())
+                let text = journal.read_recent_events() + &agent_journal.read_recent_events();
+                (compute_journal_stats(&text, clock::now()), started_at.elapsed())
             };
             self.reader_thread = std::thread::Builder::new().name("journal-monitor".into()).spawn(read_journal).ok();
         }

@@ -13,11 +13,12 @@ use serde_json::Value;
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The journal events that are published in observations, each with the details to keep. Those details are short and
 /// contain no text from clients or operators.
-const PUBLISHED_EVENTS: [(&str, &[&str]); 6] = [
+const PUBLISHED_EVENTS: [(&str, &[&str]); 7] = [
     ("mariadbd.started", &["mode"]),
     ("mariadbd.crashed", &["status"]),
     ("mariadbd.stopped", &["status", "grastate"]),
     ("view.changed", &["state", "size", "primary"]),
+    ("writer.opened", &["previous"]),
     (SST_MEASURED_EVENT, &["seconds"]),
     (OOM_KILLED_EVENT, &[]),
 ];
@@ -30,7 +31,7 @@ fn into_published(mut entry: ParsedJournalLine) -> Option<ParsedJournalLine> {
     Some(entry)
 }
 
-/// Computes the statistics from the text of a journal. Truncated or malformed lines are skipped.
+/// Computes the statistics from the text of the journals. Truncated or malformed lines are skipped.
 pub fn compute_journal_stats(journal: &str, now: Timestamp) -> JournalStats {
     let (mut stats, mut absences) = (JournalStats::default(), AbsenceTracker::default());
     for entry in journal.lines().filter_map(|line| serde_json::from_str::<ParsedJournalLine>(line).ok()) {
@@ -49,6 +50,7 @@ pub fn compute_journal_stats(journal: &str, now: Timestamp) -> JournalStats {
         }
         stats.recent_events.extend(into_published(entry));
     }
+    stats.recent_events.sort_by(|a, b| a.at.cmp(&b.at));
     JournalStats { recent_events: stats.recent_events.into_iter().rev().take(MAX_RECENT_EVENTS).collect(), ..stats }
 }
 

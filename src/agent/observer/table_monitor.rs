@@ -52,7 +52,8 @@ impl TableMonitor {
             let (monitor, server, previous) = (Arc::clone(self), server.clone(), last_scan.clone());
             let scan_thread = std::thread::Builder::new().name("schema".into()).spawn(move || {
                 let started_at = Instant::now();
-                let last_scan = scan_schema(&server, previous);
+                // A result without a current fingerprint is replaced by the next scan.
+                let last_scan = scan_schema(&server, previous.clone()).or(previous);
                 if let Ok(mut state) = monitor.0.lock() {
                     let elapsed = started_at.elapsed();
                     let interval = (elapsed.min(state.last_scan_duration) * INTERVAL_TO_DURATION_RATIO)

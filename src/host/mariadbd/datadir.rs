@@ -1,7 +1,6 @@
 //! Inspects MariaDB's data directory, edits Galera's state files in it, and quarantines it.
 
 use std::fs;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
@@ -16,6 +15,7 @@ use galera::release_series::{ReleaseSeries, SERIES_MARKER_FILE, UPGRADE_INFO_FIL
 use galera::uuid::Uuid;
 use protocol::state::{DatadirFingerprint, DatadirIdentity};
 use protocol::types::datadir::{ABANDONED_PREFIX, DatadirState, FileState, QUARANTINE_PREFIX};
+use sha2::{Digest, Sha256};
 
 use crate::files::disk_usage::{GCACHE_PAGE_PREFIX, readable_entries};
 use crate::files::{read_if_exists, remove_durably, rename_durably, sync_filesystem, write_atomically};
@@ -168,9 +168,10 @@ impl DataDir {
         self.collect_file_metadata(&self.path, &mut files)?;
         files.retain(|(path, ..)| include(path));
         files.sort();
-        let mut hasher = DefaultHasher::new();
-        files.hash(&mut hasher);
-        Ok(DatadirFingerprint(hasher.finish()))
+        let describe = |(path, bytes, seconds, nanos): &(PathBuf, u64, i64, i64)| {
+            format!("{}\0{bytes} {seconds} {nanos}\0", path.display())
+        };
+        Ok(DatadirFingerprint(stable_hash(files.iter().map(describe))))
     }
 
     fn collect_file_metadata(&self, dir: &Path, files: &mut Vec<(PathBuf, u64, i64, i64)>) -> std::io::Result<()> {
@@ -199,9 +200,8 @@ impl DataDir {
         use std::os::unix::fs::MetadataExt;
         let inode_hash = |path: &Path| {
             let meta = fs::metadata(path).ok()?;
-            let mut hasher = DefaultHasher::new();
-            (meta.ino(), meta.created().ok()).hash(&mut hasher);
-            Some(hasher.finish())
+            let created = meta.created().ok().and_then(|at| at.duration_since(std::time::UNIX_EPOCH).ok());
+            Some(stable_hash([format!("{} {}", meta.ino(), created.unwrap_or_default().as_nanos())]))
         };
         Some(DatadirIdentity {
             data_file_id: inode_hash(&self.path.join("ibdata1"))?,
@@ -489,6 +489,12 @@ fn parse_file_state<T>(text: Option<String>, parse: impl FnOnce(&str) -> Result<
         None => FileState::Absent,
         Some(text) => parse(&text).map_or_else(FileState::Corrupt, FileState::Present),
     }
+}
+
+/// Hashes a value that is persisted. The standard library's hashes may change with the compiler.
+fn stable_hash(parts: impl IntoIterator<Item = String>) -> u64 {
+    let digest = parts.into_iter().fold(Sha256::new(), Sha256::chain_update).finalize();
+    digest.iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte))
 }
 
 #[cfg(test)]

@@ -317,13 +317,15 @@ fn serving_state(wsrep: &WsrepStatus, sql: &SqlProbe, policy: HealthPolicy) -> H
 pub fn write_impairment(observation: &Observation) -> Option<HealthState> {
     /// Faults that last less than this are treated as transient. By then, a member knows whether its peers have them too.
     const IMPAIRMENT_THRESHOLD_SECS: u64 = 30;
+    /// Shorter, because no removal ends this fault before the writer hands over.
+    const TMPDIR_THRESHOLD_SECS: u64 = 15;
     let host = &observation.monitoring.host;
     let is_lasting = |stall: &WriteStall| stall.is_removed() || stall.stalled_secs >= IMPAIRMENT_THRESHOLD_SECS;
     match (&observation.write_stall, &host.datadir_write_error, &host.tmpdir_write_error) {
         (_, Some(fault), _) if host.datadir_write_error_secs >= IMPAIRMENT_THRESHOLD_SECS => {
             Some(HealthState::DiskFault(fault.clone()))
         }
-        (.., Some(fault)) if host.tmpdir_write_error_secs >= IMPAIRMENT_THRESHOLD_SECS => {
+        (.., Some(fault)) if host.tmpdir_write_error_secs >= TMPDIR_THRESHOLD_SECS => {
             Some(HealthState::DiskFault(fault.clone()))
         }
         (Some(stall), ..) if is_lasting(stall) && stall.is_blocked() => {
@@ -532,8 +534,8 @@ mod tests {
             (stalled(None), lenient, "writes-stalled"),
             (stalled(None).with_wsrep(|w| w.reject_queries = true), lenient, "rejecting"),
             (stalled(Some("session 9 (ALTER TABLE)")), lenient, "synced"),
-            (full(29), lenient, "synced"),
-            (full(30), lenient, "disk-fault"),
+            (full(14), lenient, "synced"),
+            (full(15), lenient, "disk-fault"),
             (hangs.clone().with(|o| o.monitoring.host.datadir_write_error_secs = 29), lenient, "synced"),
             (hangs, lenient, "disk-fault"),
             (logs_full, lenient, "synced"),
@@ -552,7 +554,7 @@ mod tests {
             assert_eq!(actual.healthy, expected == "synced");
         }
         // A fault below the threshold leaves the member healthy, but disqualifies it from taking over clients.
-        let early_fault = full(29);
+        let early_fault = full(14);
         assert!(evaluate_health(&early_fault, lenient).healthy && !is_healthy_and_unimpaired(&early_fault, lenient));
         assert!(!is_healthy_and_unimpaired(&stalled(Some("session 9 (ALTER TABLE)")), lenient));
         assert!(is_healthy_and_unimpaired(&live(Primary, Synced), lenient));

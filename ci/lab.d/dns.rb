@@ -22,6 +22,12 @@ class Lab
     def running? = !pid.nil?
     def stop = pid&.then { |running| Process.kill('KILL', running) }
 
+    def start
+      @network.build_switch_once
+      Lab.run!('ip', 'netns', 'exec', @network.switch, 'dnsmasq', '--conf-file=', '--no-resolv', '--no-hosts', '--local=/#/', '--user=root',
+               "--addn-hosts=#{file('hosts')}", "--pid-file=#{file('pid')}", "--log-facility=#{file('log')}")
+    end
+
     private
 
     def file(name) = File.join(@dir, "dns.#{name}")
@@ -31,12 +37,6 @@ class Lab
       recorded if File.read("/proc/#{recorded}/cmdline").include?(file('pid'))
     rescue SystemCallError
       nil
-    end
-
-    def start
-      @network.build_switch_once
-      Lab.run!('ip', 'netns', 'exec', @network.switch, 'dnsmasq', '--conf-file=', '--no-resolv', '--no-hosts', '--local=/#/', '--user=root',
-               "--addn-hosts=#{file('hosts')}", "--pid-file=#{file('pid')}", "--log-facility=#{file('log')}")
     end
   end
 end

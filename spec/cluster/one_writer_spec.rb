@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../ci/lab.d/resource_faults'
 require_relative 'support/client_load'
 require_relative 'support/writer_helpers'
 
@@ -55,12 +56,39 @@ RSpec.describe 'the single writer', type: :cluster do
     wait('flow control') { wsrep(writer, 'local_send_queue').to_i.positive? }
     switchover = Thread.new { ctl(writer, 'switchover', standbys.first, '--wait', '1s', limit: 200) }
     wait('the writer to wait for the commit') { log(writer, 'galera-agent/galera-agent.log').include?('is still committing') }
-    expect(writer_status(writer)['phase']).to eq('closing')
+    expect(open_members).to eq([writer])
     blocker.close
     expect(switchover.value).to be_ok
   ensure
     blocker&.close
     [commits, switchover].each { |thread| thread&.join }
+  end
+
+  it 'ends a slow CREATE TABLE ... SELECT for a switchover, like any other transaction', :gate do
+    session = connect('proxy/0')
+    copy = Thread.new { session.query('CREATE TABLE ledger.copy (id INT PRIMARY KEY) SELECT seq + SLEEP(1) AS id FROM ledger.seq_1_to_900') rescue Lab::Connection::Lost }
+    wait('the copy to run') { rows(writer, 'SHOW PROCESSLIST').flatten.include?('User sleep') }
+    expect(ctl(writer, 'switchover', '--wait', '1s', limit: 200)).to be_ok
+    expect(lab.members.flat_map { |member| rows(member, "SHOW TABLES FROM ledger LIKE 'copy'") }).to eq([])
+  ensure
+    lab.sql(writer, "KILL USER 'client'")
+    copy&.join
+  end
+
+  it 'disconnects no client while a switchover waits for an import, and keeps serving when it gives up', :gate do
+    session, import = connect('proxy/0'), Lab::PersistentClient.new(lab.vm(writer), Lab::SOCKET_CLIENT)
+    import.query_once('LOCK TABLES ledger.accounts WRITE')
+    expect(ctl(writer, 'switchover', '--wait', '1s', limit: 200)).to have_attributes(status: 1, err: include('no member took over'))
+    expect([session.query(insert, "SELECT #{Lab::MEMBER_NAME}"), served_by('proxy/1')]).to eq([[[writer]], writer])
+  ensure
+    import&.close
+  end
+
+  it 'switches over while the temporary directory of the writer is full', :gate do
+    Lab::ResourceFaults.new(lab).full_tmp_dir([writer]) do
+      expect(ctl(standbys.first, 'switchover', standbys.first, limit: 200)).to be_ok
+      expect([served_by('proxy/0'), open_members]).to eq([standbys.first, [standbys.first]])
+    end
   end
 
   it 'lets each schema change finish on all members when the writer changes during a migration' do

@@ -61,7 +61,7 @@ trap clean_up EXIT
 # Sorts the spec files on stdin so that no long file starts last. File size is a good estimate of the time, except for a
 # few short files that redeploy many times or wait for long timeouts.
 slowest_first() {
-  local slow='topology|tls_migration|rolling_deploy|ca_rotation|even_partition|exhausted_resources|user_guide|bosh_hooks|forced_bootstrap|sst_interruption'
+  local slow='fault_matrix|topology|tls_migration|rolling_deploy|ca_rotation|even_partition|exhausted_resources|user_guide|bosh_hooks|forced_bootstrap|sst_interruption'
   slow+='|auto_recovery|proxy'
   xargs -r stat --format '%s %n' | awk -v slow="/($slow)_spec" '{ print $1 + ($2 ~ slow ? 1000000 : 0), $2 }' | LC_ALL=C sort -rn | cut -d ' ' -f 2
 }

@@ -129,7 +129,8 @@ impl ProcesslistSession {
             && self.words().any(|word| word.eq_ignore_ascii_case("SELECT"));
         let is_working = self.seconds >= 1 && !self.is_waiting();
         // The server lists no statement for a session that is `Busy`.
-        self.command == "Busy" || (self.is_ddl() && !(copies_rows && is_working))
+        let is_unknown = self.command == "Busy";
+        is_unknown || self.state == ISOLATION_WAIT_STATE || (self.is_ddl() && !(copies_rows && is_working))
     }
 
     pub fn is_killed(&self) -> bool {
@@ -202,8 +203,11 @@ fn strip_statement_prefix(text: &str) -> Option<&str> {
     if let Some(executable) = text.strip_prefix("/*!").or(text.strip_prefix("/*M!")) {
         return Some(executable.trim_start_matches(|c: char| c.is_ascii_digit()));
     }
-    let upper = text.to_ascii_uppercase();
-    let delimiters = [("/*", "*/"), ("--", "\n"), ("#", "\n"), ("SET STATEMENT ", " FOR ")];
+    let upper = text.to_ascii_uppercase().replace(['\t', '\r'], " ");
+    if upper.split_whitespace().take(2).eq(["SET", "STATEMENT"]) {
+        return text.get(upper.replace('\n', " ").find(" FOR ")? + " FOR ".len()..);
+    }
+    let delimiters = [("/*", "*/"), ("--", "\n"), ("#", "\n")];
     let (_, end) = delimiters.into_iter().find(|(start, _)| upper.starts_with(start))?;
     text.get(upper.find(end)? + end.len()..)
 }
@@ -263,7 +267,8 @@ mod tests {
 
     #[test]
     fn ddl_is_recognized_as_dumps_and_migration_tools_send_it() {
-        for prefix in ["", "/* x */ ", "/*!40000 ", "-- x\n", "set statement a = 1 for "] {
+        for prefix in ["", "/* x */ ", "/*!40000 ", "-- x\n", "set statement a = 1 for ", "SET\tSTATEMENT a = 1\nFOR\n"]
+        {
             let is_ddl = |statement| session(1, "app", "Query", "", &format!("{prefix}{statement}")).is_ddl();
             assert_eq!(["ALTER TABLE t", "CREATE TEMPORARY TABLE t", "SELECT 1"].map(is_ddl), [true, false, false]);
         }

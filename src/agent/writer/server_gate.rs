@@ -20,6 +20,7 @@ use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
 const ER_UNKNOWN_COM_ERROR: u16 = 1047;
 const ER_NO_SUCH_THREAD: u16 = 1094;
 const ER_KILL_DENIED_ERROR: u16 = 1095;
+const ER_UNKNOWN_TABLE: u16 = 1109;
 const ER_NO_SUCH_TABLE: u16 = 1146;
 /// A claim waits for flow control and schema changes, like any commit.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -328,10 +329,18 @@ impl ServerGate {
             admin_user: self.admin_user.clone(),
             transactions: rows.into_iter().map(to_transaction).collect(),
             sessions: self.list_sessions()?,
-            table_lock_holders: self.query(
-                "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_NO_READ_WRITE'",
-            )?,
+            table_lock_holders: self.list_table_lock_holders()?,
         })
+    }
+
+    fn list_table_lock_holders(&mut self) -> Result<Vec<u64>> {
+        let query =
+            "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_NO_READ_WRITE'";
+        match self.try_query(query) {
+            // An operator's `plugin_load` unloads the plugin. A table lock then fails the closing instead of delaying it.
+            Err(error) if server_error_code(&error) == Some(ER_UNKNOWN_TABLE) => Ok(Vec::new()),
+            result => result.map_err(to_readable_error),
+        }
     }
 }
 

@@ -345,25 +345,30 @@ pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::
 pub fn show_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
     /// Leaves room for the comments that tools put before a statement.
     const MAX_STATEMENT_CHARS: usize = 8192;
-    type Text = Option<LossyUtf8Column>;
-    type SessionRow = (u64, Text, Text, Text, String, Option<i64>, Text, Text, mysql::Value);
     let (own_id, mut sessions) = (u64::from(connection.connection_id()), Vec::new());
     for row in connection.query_iter("SHOW FULL PROCESSLIST")? {
-        let (id, user, host, database, command, seconds, state, statement, _): SessionRow = mysql::from_row_opt(row?)?;
+        // `old_mode` decides whether a column with the progress follows.
+        let row = row?;
+        let id = read_column(&row, "Id")?;
+        let text = |name| read_column::<Option<LossyUtf8Column>>(&row, name).map(|text| text.map(|text| text.0));
         let session = ProcesslistSession {
             id,
-            user: user.unwrap_or_default().0,
-            host: host.unwrap_or_default().0,
-            command,
-            seconds: seconds.unwrap_or_default().try_into().unwrap_or_default(),
-            state: state.unwrap_or_default().0,
-            statement_prefix: statement.unwrap_or_default().0.chars().take(MAX_STATEMENT_CHARS).collect(),
-            database: database.map(|name| name.0),
+            user: text("User")?.unwrap_or_default(),
+            host: text("Host")?.unwrap_or_default(),
+            command: text("Command")?.unwrap_or_default(),
+            seconds: read_column::<Option<i64>>(&row, "Time")?.unwrap_or_default().try_into().unwrap_or_default(),
+            state: text("State")?.unwrap_or_default(),
+            statement_prefix: text("Info")?.unwrap_or_default().chars().take(MAX_STATEMENT_CHARS).collect(),
+            database: text("db")?,
             ..ProcesslistSession::default()
         };
         sessions.extend((id != own_id).then(|| session.with_corrected_state()));
     }
     Ok(sessions)
+}
+
+fn read_column<T: FromValue>(row: &mysql::Row, name: &str) -> mysql::Result<T> {
+    Ok(row.get_opt(name).ok_or_else(|| mysql::Error::FromRowError(row.clone()))??)
 }
 
 /// Lists all other sessions, with their IDs and progress but without their hosts and times. If the temporary directory is

@@ -25,6 +25,7 @@ use protocol::rules::writer::handover::{HandoverFacts, HandoverTracker};
 use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use protocol::types::cluster_topology::Member;
 use protocol::types::epoch::EpochHistory;
+use protocol::types::stall::WriterFault;
 use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
 use serde_json::json;
 use tokio::sync::watch;
@@ -80,7 +81,7 @@ impl WriterHandle {
     }
 
     /// Returns the fault for which this member should have handed over the role by now.
-    pub(crate) fn overdue_handover(&self) -> Option<HandoverReason> {
+    pub(crate) fn overdue_handover(&self) -> Option<WriterFault> {
         self.handover().overdue(self.origin.elapsed())
     }
 

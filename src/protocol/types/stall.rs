@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::rules::writer::HandoverReason;
-
 /// A member that is running, but keeps the cluster from accepting writes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteStall {
@@ -43,7 +41,7 @@ pub enum StallCause {
     /// {0}
     LongStatement(String),
     /// {0}, and its handover of the writer role does not finish
-    Handover(HandoverReason),
+    Handover(WriterFault),
     /// its network link keeps failing
     Flapping,
     /// the cause is not known
@@ -71,6 +69,16 @@ impl StallCause {
     pub fn is_disk(&self) -> bool {
         matches!(self, StallCause::DiskFull | StallCause::DiskFault(_))
     }
+}
+
+/// Why the clients suffer until the writer role moves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, displaydoc::Display)]
+#[serde(rename_all = "snake_case")]
+pub enum WriterFault {
+    /// it fails its health check
+    Unhealthy,
+    /// no proxy reaches it
+    Unreached,
 }
 
 /// How far the automatic removal of a stalled member has come.

@@ -84,9 +84,9 @@ fn blocks_cluster(own: &StalledMember, others: &[&WsrepStatus], polled: &[PeerSt
         StallCause::DiskFull => true,
         // If Galera hangs while it writes to its cache, it sends no flow control, and blocks the next view change.
         StallCause::DiskFault(_) => own.is_writer || is_behind,
-        StallCause::Handover(reason) => {
+        StallCause::Handover(fault) => {
             let mut statuses = polled.iter().filter_map(|peer| peer.observation()?.writer.as_ref());
-            statuses.any(|peer| peer.holder.as_deref() == Some(own.name) && can_succeed(peer, reason))
+            statuses.any(|peer| peer.holder.as_deref() == Some(own.name) && can_succeed(peer, fault.into()))
         }
         StallCause::GlobalReadLock => own.is_writer,
         StallCause::Unresponsive => {

@@ -5,7 +5,7 @@ use super::tracker::{StallCommand, StallSample, StallTracker};
 use super::*;
 use crate::fixtures::*;
 use crate::rules::leave::check_leave;
-use crate::rules::writer::HandoverReason::{Unhealthy, Unreached};
+use crate::types::stall::WriterFault::{Unhealthy, Unreached};
 use crate::types::writer::{ProxyContact, WriterStatus};
 
 fn synced(index: u32) -> Observation {

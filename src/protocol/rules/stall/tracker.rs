@@ -5,8 +5,7 @@ use std::time::Duration;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use super::dropouts::DropoutCounter;
-use crate::rules::writer::HandoverReason;
-use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
+use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall, WriterFault};
 
 /// Time without a commit after which a stall is published.
 const PUBLISH_DELAY: Duration = Duration::from_secs(5);
@@ -38,7 +37,7 @@ pub struct StallSample {
     /// What the next commit waits for; `None` if no write is waiting.
     pub obstacle: Option<StallCause>,
     /// See [`HandoverTracker::overdue`](crate::rules::writer::handover::HandoverTracker::overdue).
-    pub overdue_handover: Option<HandoverReason>,
+    pub overdue_handover: Option<WriterFault>,
     pub is_ddl_in_progress: bool,
     /// See [`would_restart_make_room`](crate::rules::disk_reserve::would_restart_make_room).
     pub would_restart_make_room: bool,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::HandoverReason;
 use crate::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
+use crate::types::stall::WriterFault;
 
 /// Time for which the writer must fail its health check before it hands over.
 const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
@@ -35,7 +36,7 @@ pub struct HandoverFacts<'a> {
 pub struct HandoverTracker {
     unhealthy_since: Option<Duration>,
     /// The reason for the handover, if it is a fault.
-    fault: Option<HandoverReason>,
+    fault: Option<WriterFault>,
     /// When the member first tried to hand over for that fault.
     attempted_at: Option<Duration>,
     was_draining: bool,
@@ -50,7 +51,7 @@ impl HandoverTracker {
         let reason = self.find_reason(facts, now);
         // A closing server rejects queries, which hides the fault from the health check.
         if facts.health.state != HealthState::RejectingQueries || !facts.holds_role {
-            self.fault = reason.filter(|reason| facts.holds_role && is_fault(*reason, &facts.health.state));
+            self.fault = reason.filter(|_| facts.holds_role).and_then(|reason| as_fault(reason, &facts.health.state));
         }
         self.attempted_at = self.fault.and(self.attempted_at);
         let is_new_request = !std::mem::replace(&mut self.was_draining, facts.is_draining) && facts.is_draining;
@@ -92,19 +93,20 @@ impl HandoverTracker {
     }
 
     /// Returns the fault for which the member should have handed over by now.
-    pub fn overdue(&self, now: Duration) -> Option<HandoverReason> {
+    pub fn overdue(&self, now: Duration) -> Option<WriterFault> {
         self.fault.filter(|_| self.attempted_at.is_some_and(|at| now >= at + HANDOVER_TIMEOUT))
     }
 }
 
-/// Returns whether clients suffer until the role moves. They do not if the member fails its health check by an operator's
-/// choice, as a donor or out of rotation.
-fn is_fault(reason: HandoverReason, health: &HealthState) -> bool {
+/// Returns `None` if the role moves by an operator's choice, which includes a donor and a member out of rotation.
+fn as_fault(reason: HandoverReason, health: &HealthState) -> Option<WriterFault> {
     use HealthState::{DiskFault, SqlError, Unreachable, Unresponsive};
-    match reason {
-        HandoverReason::Stopping | HandoverReason::Requested => false,
-        HandoverReason::Unhealthy => matches!(health, DiskFault(_) | SqlError(_) | Unreachable | Unresponsive),
-        HandoverReason::Unreached => true,
+    match (reason, health) {
+        (HandoverReason::Unhealthy, DiskFault(_) | SqlError(_) | Unreachable | Unresponsive) => {
+            Some(WriterFault::Unhealthy)
+        }
+        (HandoverReason::Unreached, _) => Some(WriterFault::Unreached),
+        _ => None,
     }
 }
 
@@ -182,7 +184,7 @@ mod tests {
             tracker.on_attempt(secs(0));
             event(&mut tracker);
             tracker.on_poll(&facts, secs(5));
-            assert_eq!(tracker.overdue(secs(5)), expected, "{case}");
+            assert_eq!(tracker.overdue(secs(5)).map(HandoverReason::from), expected, "{case}");
         });
     }
 

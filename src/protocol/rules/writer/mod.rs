@@ -22,8 +22,7 @@ mod tests;
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
+use crate::types::stall::WriterFault;
 use crate::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
 
 /// Time for which no proxy must have reached the writer, and some proxy must have reached its successor, before the role
@@ -33,8 +32,7 @@ pub const PROXY_CONTACT_DELAY: Duration = Duration::from_secs(15);
 pub const CLAIM_DELAY_PER_RANK: Duration = Duration::from_secs(1);
 
 /// Why a writer that could stay open hands over its role. If several apply, the first is used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, displaydoc::Display)]
-#[serde(rename_all = "snake_case")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, displaydoc::Display)]
 pub enum HandoverReason {
     /// the member is stopping
     Stopping,
@@ -44,6 +42,15 @@ pub enum HandoverReason {
     Unhealthy,
     /// no proxy reaches the member
     Unreached,
+}
+
+impl From<WriterFault> for HandoverReason {
+    fn from(fault: WriterFault) -> HandoverReason {
+        match fault {
+            WriterFault::Unhealthy => HandoverReason::Unhealthy,
+            WriterFault::Unreached => HandoverReason::Unreached,
+        }
+    }
 }
 
 /// What an agent knows about its member in one poll.

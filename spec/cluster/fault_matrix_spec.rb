@@ -193,6 +193,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
         # Otherwise a standby could hear of the handover over a connection that it has kept.
         [observer, standby].each { |member| lab.exec(member, 'ss', '--kill', "dst #{lab.address(writer)}:9200") }
         checks.call
+        # Longer than the back-off. The former writer could not receive an IST.
+        expect { sleep 20 }.not_to(change { wsrep(observer, 'cluster_conf_id') })
       end
     end
 

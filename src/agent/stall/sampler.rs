@@ -17,11 +17,11 @@ use mysql::prelude::Queryable;
 use nix::sys::signal::Signal;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::rules::disk_reserve::would_restart_make_room;
-use protocol::rules::stall::is_vote_needed;
 use protocol::rules::stall::obstacle::{ReplicationActivity, find_obstacle};
 use protocol::rules::stall::progress::{EvidentObstacle, ProgressMeter, ServerReading, highest_peer_seqno, is_behind};
 use protocol::rules::stall::tracker::StallSample;
-use protocol::types::observation::{Observation, SqlProbe};
+use protocol::rules::stall::{is_unreachable_for_peers, is_vote_needed};
+use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use protocol::types::stall::StallCause;
 
 use crate::observer::disk_probe::DiskWriteProbe;
@@ -98,12 +98,14 @@ impl StallSampler {
             }
             (EvidentObstacle::Nothing | EvidentObstacle::InProcessList, _) => None,
         };
-        let is_needed = reading.is_removed && self.is_vote_needed()?;
+        // The periodic poll is too old for a member without which the cluster may be down.
+        let others = if reading.is_removed { self.poll_peers()? } else { Vec::new() };
         Ok(Some(StallSample {
             wsrep: reading.wsrep,
             has_committed: progress.has_committed,
             obstacle,
-            is_needed,
+            is_needed: is_vote_needed(&config.instance, &others),
+            is_unreachable: is_unreachable_for_peers(&config.instance, &others),
             ..known
         }))
     }
@@ -124,11 +126,9 @@ impl StallSampler {
         }
     }
 
-    /// Polls the peers, because the cluster may be down until this member returns.
-    fn is_vote_needed(&self) -> Result<bool> {
+    fn poll_peers(&self) -> Result<Vec<PeerStatus>> {
         let config = &self.agent.member_config;
-        let peers = AgentClient::from_config(config).poll_cached_observations(&config.self_and_peers()?.1);
-        Ok(is_vote_needed(&config.instance, &peers))
+        Ok(AgentClient::from_config(config).poll_cached_observations(&config.self_and_peers()?.1))
     }
 
     fn observed_status(&self) -> Option<WsrepStatus> {

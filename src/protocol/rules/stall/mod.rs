@@ -29,7 +29,7 @@ use galera::wsrep::WsrepStatus;
 use super::health::{LOGIN_TIMEOUT, has_write_impairment};
 use super::writer::can_succeed;
 use crate::maintenance::ClusterMaintenance;
-use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use crate::types::observation::{Observation, PeerStatus, PortProbe, SupervisorPhase};
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 /// What a stalled member knows about itself.
@@ -113,6 +113,14 @@ pub fn is_vote_needed(name: &str, peers: &[PeerStatus]) -> bool {
     let others = || peers.iter().filter(|peer| peer.member.name != name).filter_map(PeerStatus::observation);
     let are_all_outside = others().next().is_some() && others().all(Observation::is_non_primary);
     are_all_outside || others().any(is_stuck)
+}
+
+/// Returns whether the removed member `name` accepts no connections from its peers. It could still rejoin, but its donor
+/// would apply nothing while it tries to connect (`ist::Sender` in Galera).
+pub fn is_unreachable_for_peers(name: &str, peers: &[PeerStatus]) -> bool {
+    let all_probes = peers.iter().filter_map(PeerStatus::observation).flat_map(|peer| &peer.monitoring.peer_ports);
+    let mut probes = all_probes.filter(|probes| probes.name == name).peekable();
+    probes.peek().is_some() && probes.all(|probes| probes.galera == PortProbe::NoResponse)
 }
 
 /// Returns whether the writer must refuse application writes, because they would use up the

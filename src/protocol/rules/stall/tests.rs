@@ -239,6 +239,8 @@ fn removed_member_returns_once_it_can_apply_and_is_closed() {
         (StallSample { in_maintenance: true, ..isolated(Some(StallCause::Unknown)) }, None),
         (isolated(Some(StallCause::LongStatement(String::new()))), None),
         (isolated(Some(StallCause::DiskFull)), None),
+        (StallSample { is_unreachable: true, ..isolated(None) }, None),
+        (StallSample { is_unreachable: true, is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),
         (full_of_temporary_tables.clone(), Some((10, StallCommand::RestartToFreeDisk))),
         (StallSample { in_maintenance: true, ..full_of_temporary_tables }, None),
         (StallSample { is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),

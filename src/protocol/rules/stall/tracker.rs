@@ -43,6 +43,8 @@ pub struct StallSample {
     pub would_restart_make_room: bool,
     /// See [`super::is_vote_needed`].
     pub is_needed: bool,
+    /// See [`super::is_unreachable_for_peers`].
+    pub is_unreachable: bool,
     /// Whether the member's own records put it in maintenance mode.
     pub in_maintenance: bool,
 }
@@ -202,7 +204,7 @@ impl StallTracker {
         if has_disk_fault || is_progressing || can_rejoin {
             stall.progressed_at = now;
         }
-        let may_return = sample.is_needed || now >= self.removed_at + self.backoff;
+        let may_return = sample.is_needed || (now >= self.removed_at + self.backoff && !sample.is_unreachable);
         if sample.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) {
             // If this lasts, an agent has died between changing its marker file and `gmcast.isolate`. Clear both.
             (now >= self.removed_at + RESTART_DELAY).then_some(StallCommand::Rejoin)

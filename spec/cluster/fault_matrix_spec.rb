@@ -167,7 +167,7 @@ RSpec.describe 'the fault matrix', type: :cluster do
   end
 
   describe 'file descriptors and memory' do
-    cell 'the server of the writer has no file descriptors', outcome: :failover, cause: /queries time out|does not answer/,
+    cell 'the server of the writer has no file descriptors', outcome: :failover, cause: /logins have been hanging/,
                                                              step: /mariadb.err.log/, shows: /Too many open files/ do |checks|
       faults.no_file_descriptors(writer, 'mariadbd', &checks)
     end

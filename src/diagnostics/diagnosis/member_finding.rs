@@ -64,6 +64,8 @@ pub enum MemberFinding {
         is_serving: bool,
     },
     SqlHung,
+    /// The server answers existing sessions, but no login has succeeded for this many seconds.
+    LoginsHang(u64),
     AccessDenied,
     AdminAccountMissing,
     /// The agent's SQL probe failed with this error message.
@@ -247,6 +249,7 @@ impl MemberFinding {
             Self::SqlHung | Self::WritesStalled(_) | Self::CausingFlowControl { .. } => MemberCode::WritesStalled,
             Self::AccessDenied
             | Self::AdminAccountMissing
+            | Self::LoginsHang(_)
             | Self::SqlFailingError(_)
             | Self::SqlFailingNoWsrepStatus
             | Self::SqlFailingUnexpectedState(_)
@@ -361,6 +364,9 @@ impl fmt::Display for MemberFinding {
                 f.write_str("mariadbd is running, but has too many connections (error 1040)")
             }
             MemberFinding::SqlHung => f.write_str("mariadbd accepts connections, but queries time out"),
+            MemberFinding::LoginsHang(seconds) => {
+                write!(f, "serving connected clients, but new logins have been hanging for {seconds} s")
+            }
             MemberFinding::AccessDenied => {
                 f.write_str("mariadbd is running, but denies access to the agent's user (error 1045)")
             }

@@ -92,6 +92,7 @@ impl MemberRemedy {
             | F::SqlFailingUnexpectedState(_)
             | F::SqlFailingNotReady
             | F::SqlHung
+            | F::LoginsHang(_)
             | F::Evicted(_)
             | F::Disconnected => run("find the cause. On its VM, run", ERROR_LOG_COMMAND),
             F::WritesStalled(WriteStall {

@@ -24,6 +24,8 @@ use super::member_finding::{EvictedMemberNextStep, MemberFinding, SupervisorPres
 
 /// Count in `wsrep_evs_delayed` at which a member is considered flapping rather than briefly delayed.
 const FLAPPING_DELAY_COUNT: u32 = 5;
+/// Time without a login from which most clients have timed out.
+const HANGING_LOGIN_MS: u64 = 10_000;
 
 pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> MemberDiagnosis {
     let finding = peer
@@ -312,6 +314,8 @@ fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep:
         MemberFinding::TooManyConnections { is_serving: true }
     } else if observation.sql == SqlProbe::AccessDenied {
         MemberFinding::AccessDenied
+    } else if let SqlProbe::Open { latency_ms: latency_ms @ HANGING_LOGIN_MS.. } = observation.sql {
+        MemberFinding::LoginsHang(latency_ms / 1000)
     } else if !observation.missing_tables.is_empty() {
         MemberFinding::TableMissing(observation.missing_tables.clone())
     } else if wsrep.read_only {

@@ -42,12 +42,16 @@ pub struct SstFailure {
 /// text of a file in the data directory.
 pub fn last_sst_failure(error_log: &str, read_tool_log: impl FnOnce(&str) -> String) -> Option<SstFailure> {
     let (mut running, mut failure) = (None, None);
-    for message in error_log.lines().filter_map(|line| line.strip_prefix("WSREP_SST: ")) {
+    let mut has_connect_timed_out = false;
+    for line in error_log.lines() {
+        has_connect_timed_out |= line.contains(" E connect(") && line.ends_with("Connection timed out");
+        let Some(message) = line.strip_prefix("WSREP_SST: ") else { continue };
         if message.contains(" started on ") {
             // A joiner that learns of its donor's failure aborts, which can kill the script before it logs anything.
             if running == Some(SstRole::Joiner) {
                 failure = Some((SstRole::Joiner, message));
             }
+            has_connect_timed_out = false;
             running = Some(if message.contains(" on donor") { SstRole::Donor } else { SstRole::Joiner });
         } else if message.contains(" completed on ") {
             (running, failure) = (None, None);
@@ -62,6 +66,7 @@ pub fn last_sst_failure(error_log: &str, read_tool_log: impl FnOnce(&str) -> Str
     let tool_log = tool_logs.into_iter().find(|name| script_error.contains(name)).map(read_tool_log);
     let error = tool_log.as_deref().map_or(Some(script_error), |log| log.lines().find(|line| is_tool_error(line)));
     let own_error = error.filter(|error| !CONSEQUENCES.iter().any(|part| error.contains(part)));
+    let own_error = own_error.or(has_connect_timed_out.then_some("the connection to the joiner's port 4444 timed out"));
     Some(SstFailure {
         role,
         logged_at,
@@ -102,6 +107,14 @@ mod tests {
             });
             assert_eq!(failure.as_ref().map(|failure| (failure.role, failure.error.as_deref())), expected);
         });
+    }
+
+    #[test]
+    fn blocked_port_is_reported_by_the_donor() {
+        let log = "WSREP_SST: [INFO] mariabackup SST started on donor\n\
+                   2026/01/02 03:04:05 socat[7865] E connect(7, AF=2 10.0.0.3:4444, 16): Connection timed out\n\
+                   WSREP_SST: [ERROR] Error while sending data to joiner node: exit codes: 0 1";
+        assert!(last_sst_failure(log, |_| String::new()).unwrap().error.unwrap().contains("port 4444"));
     }
 
     proptest! {

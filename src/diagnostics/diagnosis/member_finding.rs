@@ -388,7 +388,9 @@ impl fmt::Display for MemberFinding {
             MemberFinding::SstReceiving { is_sst, stalled_secs: stall, progress } => {
                 write!(f, "receiving {}", if *is_sst == Some(true) { "an SST" } else { "a state transfer" })?;
                 progress.map_or(Ok(()), |progress| write!(f, ", {progress}"))?;
-                stall.map_or(Ok(()), |seconds| write!(f, "; no data received for {seconds} s"))
+                stall.map_or(Ok(()), |seconds| {
+                    write!(f, "; no data received for {seconds} s. If that lasts, check port 4444")
+                })
             }
             MemberFinding::SstStuckNoProgress(TransferStall { stalled_secs, timeout_secs, is_sst }) => write!(
                 f,

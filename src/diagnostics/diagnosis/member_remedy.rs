@@ -108,6 +108,10 @@ impl MemberRemedy {
                  check its disk, and look for long statements on its VM",
                 PROCESSLIST_COMMAND,
             ),
+            F::JoiningIst { stall: Some(_), .. } => run(
+                "if port 4568 was blocked, open it. The donor does not try again, so then run on its VM",
+                "monit restart mariadb",
+            ),
             F::DonorReadLocked { .. } => run(
                 "unless a backup is running, find the session that holds the lock. On its VM, run",
                 PROCESSLIST_COMMAND,

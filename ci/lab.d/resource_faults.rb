@@ -36,13 +36,6 @@ class Lab
       shell(member, "rm -rf #{STORE}/inodes")
     end
 
-    def hung_disk(member)
-      disk = Chaos::Disk.new(@lab, member).tap { |it| it.freeze_for(180) }
-      yield
-    ensure
-      disk&.thaw
-    end
-
     # Replaces each temporary directory with a file system that has these mount options, and runs `script` in it.
     def small_tmp_dir(members, options: 'size=8m', script: 'true')
       members.each { |member| shell(member, "mount -t tmpfs -o #{options},uid=vcap,gid=vcap tmpfs #{TMP_DIR}; cd #{TMP_DIR}; #{script}") }

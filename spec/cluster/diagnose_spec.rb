@@ -211,20 +211,6 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(ctl(0, 'diagnose', '--wach').status).to eq(2)
   end
 
-  # Covers: S9
-  it 'reports a member at max_connections as alive, and keeps its health check passing' do
-    limit = value(2, 'SELECT @@max_connections')
-    lab.sql(2, 'SET GLOBAL max_connections=10')
-    hogs = (1..12).map { "(sleep 120 | #{client}) >/dev/null 2>&1 &" }.join(' ')
-    lab.exec(2, 'sh', '-c', "#{hogs} true")
-    status, text, codes = wait_diagnosis('Degraded')
-    expect([status, codes['mysql/2'], text]).to match([10, 'TooManyConnections', a_string_matching(/serving connected clients/)])
-    expect(http(2, '/', from: 0).first).to eq(200)
-  ensure
-    lab.exec(2, 'pkill', '-f', '^sleep 120$')
-    wait('a free connection') { lab.sql(2, "SET GLOBAL max_connections=#{limit || 500}").ok? }
-  end
-
   # Covers: S9, S14
   it 'reports a member under a global read lock as desynced, without blocking the others' do
     in_session(2, 'FLUSH TABLES WITH READ LOCK') do
@@ -252,17 +238,6 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     rows(2, "SET GLOBAL slave_run_triggers_for_rbr='NO'; DROP TRIGGER IF EXISTS x.slow")
     wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' }
     wait_no_differences
-  end
-
-  # Covers: S9, H6
-  it 'reports a hung server (SIGSTOP) as alive, and does not restart it' do
-    pid = lab.mariadbd(2)
-    lab.exec(2, 'kill', '-STOP', pid.to_s)
-    status, text, codes = wait_diagnosis('Degraded', limit: 90)
-    expect([status, codes['mysql/2'], text]).to match([10, 'WritesStalled', a_string_matching(/2 of 3 members.*HANGS/)])
-  ensure
-    lab.exec(2, 'kill', '-CONT', pid.to_s)
-    wait_healthy
   end
 
   # Covers: S1, S5, S7, S8

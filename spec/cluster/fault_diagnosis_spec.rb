@@ -102,15 +102,6 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' && diagnosis['code'] == 'Healthy' }
   end
 
-  # Covers: S19
-  it 'reports a frozen file system without killing or restarting mariadbd' do
-    hanging_disk(2) do
-      expect_diagnosis('Degraded', 10, { 'mysql/2' => 'DiskFull', 'mysql/0' => 'MemberOk' }, messages: [/a test write has been hanging for \d\d s/])
-    end
-    wait_healthy
-    wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
-  end
-
   it 'resumes writes with the first step for a frozen member that may not leave automatically', restarts: true do
     # A member that freezes first cannot even request flow control, so a lock makes it pause the others beforehand.
     lab.exec(2, 'sh', '-c', "#{client} -e 'LOCK TABLES x.t READ; DO SLEEP(600)' >/dev/null 2>&1 &")
@@ -176,26 +167,6 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     rows(1, 'DROP TABLE x.big')
   ensure
     lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; rm -rf /var/vcap/store/mariadb/data.quarantined-*")
-  end
-
-  # Covers: T13
-  it 'keeps all members in service when the tmpdir is full on every member' do
-    tmp = '/var/vcap/data/mariadb/tmp'
-    full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
-    unhealthy = []
-    wait('all members to pass the health check') { lab.instances.all? { |i| http(i, '/', auth: false) == [200, 'synced'] } }
-    lab.instances.each { |i| lab.exec(i, 'sh', '-c', full) }
-    wait('all members to report the disk fault and keep serving', 60) do
-      health = lab.instances.to_h { |i| [i, http(i, '/', auth: false)] }
-      # On a busy machine a probe can time out, which has nothing to do with the disk.
-      unhealthy |= health.select { |_, (status, code)| status != 200 && code != 'hung' }.to_a
-      health.values.uniq == [[200, 'disk-fault']]
-    end
-    expect(unhealthy).to eq([])
-    expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1); SELECT COUNT(*) FROM x.t')).to be_ok
-  ensure
-    lab.instances.each { |i| lab.exec(i, 'sh', '-c', "umount #{tmp} 2>/dev/null; true") }
-    wait('the cluster to be Healthy again') { diagnosis['code'] == 'Healthy' }
   end
 
   # Covers: T6

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../ci/lab.d/stalls'
 require_relative 'support/fault_cell'
 require_relative 'support/guide_page'
 
@@ -117,10 +118,13 @@ RSpec.describe 'the fault matrix', type: :cluster do
       faults.no_inodes(writer, &checks)
     end
 
-    cell('the disk of the writer hangs', outcome: :failover, cause: /has been hanging/, step: /repair the storage/) { |checks| faults.hung_disk(writer, &checks) }
+    cell 'the disk of the writer hangs', outcome: :failover, cause: /has been hanging/, step: /repair the storage/ do |checks|
+      Lab::Stalls.new(lab).hung_disk(writer, &checks)
+    end
 
+    # Covers: S19
     cell 'the disk of a standby hangs', outcome: :service, cause: /has been hanging.*has left/, step: /repair the storage/, step_on: :standby do |checks|
-      faults.hung_disk(standby, &checks)
+      expect { Lab::Stalls.new(lab).hung_disk(standby, &checks) }.not_to(change { lab.mariadbd(standby) })
     end
   end
 
@@ -135,6 +139,7 @@ RSpec.describe 'the fault matrix', type: :cluster do
       faults.tmp_dir_without_inodes([writer], &checks)
     end
 
+    # Covers: T13
     cell 'all temporary directories are full', outcome: :outage, **full do |checks|
       faults.full_tmp_dir(members) do
         checks.call
@@ -210,6 +215,7 @@ RSpec.describe 'the fault matrix', type: :cluster do
       lab.start(standby)
     end
 
+    # Covers: S9
     cell 'clients take all connections of the writer', outcome: :outage, cause: /too many connections/,
                                                        step: /stop the client/, shows: /## TooManyConnections/ do |checks|
       leak = Thread.new { loop { connect(writer) rescue sleep(0.02) } }
@@ -281,8 +287,9 @@ RSpec.describe 'the fault matrix', type: :cluster do
   end
 
   describe "the release's processes" do
+    # Covers: S9, H6
     cell 'the server of the writer hangs', outcome: :failover, cause: /queries time out/, step: /mariadb.err.log/ do |checks|
-      faults.hung_process(writer, 'mariadbd', &checks)
+      expect { faults.hung_process(writer, 'mariadbd', &checks) }.not_to(change { lab.mariadbd(writer) })
     end
 
     cell 'the agent of the writer is stopped', outcome: :same_writer, cause: /cannot hand over until its agent is back/,

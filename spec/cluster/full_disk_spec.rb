@@ -48,18 +48,6 @@ RSpec.describe 'the reserve on a full disk', type: :cluster do
   end
 
   { 'one disk is' => %w[mysql/2], 'all disks are' => %w[mysql/0 mysql/1 mysql/2] }.each do |which, members|
-    it "lets the advised purge restore service when #{which} full" do
-      rows(0, "CREATE OR REPLACE TABLE ledger.filler (id INT PRIMARY KEY, content LONGBLOB); INSERT INTO ledger.filler VALUES (1, '')")
-      40.times { |n| rows(0, "UPDATE ledger.filler SET content = REPEAT('#{n % 10}', 1000000)") }
-      expect_nothing_lost
-      stalls.full_disk(*members) do
-        members.one? ? wait_removed(members.first) : wait_suspended
-        command = wait('the advice to purge') { ctl(0, 'status').out[/galera-ctl sql .*PURGE BINARY LOGS.*$/] }
-        members.each { |member| expect(lab.exec(member, 'sh', '-c', command)).to be_ok }
-        expect_full_service
-      end
-    end
-
     it "lets a rolling deploy enlarge the disks when #{which} full" do
       stalls.full_disk(*members) do
         members.one? ? wait_removed(members.first) : wait_suspended

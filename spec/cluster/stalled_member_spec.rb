@@ -86,12 +86,6 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
     with_client_load('an applier deadlock') { stalls.applier_deadlock(standby, writer) { expect_removal(standby, 'lock') } }
   end
 
-  %i[standby writer].each do |role|
-    it "leaves while the disk of the #{role} hangs" do
-      with_client_load('a hung disk') { stalls.hung_disk(send(role)) { expect_removal(send(role), 'disk_fault') } }
-    end
-  end
-
   it 'finishes its crash rollback before it joins, and deletes its old gcache pages' do
     page = data_path(standby, 'gcache.page.000007')
     expect(lab.exec(standby, 'touch', page)).to be_ok

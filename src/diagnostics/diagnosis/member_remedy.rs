@@ -2,7 +2,7 @@
 
 use protocol::rules::join::JoinRefused;
 use protocol::shell_commands::{REJOIN_COMMAND, ShellCommand};
-use protocol::types::stall::{Removal, StallCause, WriteStall};
+use protocol::types::stall::{Removal, StallCause, WriteStall, WriterFault};
 
 use super::member_finding::MemberFinding;
 
@@ -53,6 +53,9 @@ impl MemberRemedy {
             | F::Flapping(_)
             | F::WritesStalled(WriteStall { cause: StallCause::Flapping, .. }) => {
                 check("repair the network to this member, port 4567")
+            }
+            F::WritesStalled(WriteStall { cause: StallCause::Handover(WriterFault::Unreached), .. }) => {
+                check("check its firewall, and whether its connection tracking table is full")
             }
             F::DiskFull(..) => {
                 run("free space or repair the storage. On its VM, run", "df -h && df -i && dmesg | tail")

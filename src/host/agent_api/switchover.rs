@@ -140,8 +140,8 @@ impl ClientDrain<'_> {
             sleep(POLL_INTERVAL);
         }
         bail!(
-            "no member took over from {} within {} s. Look for a schema change or a long statement of `galera-ctl sql` in \
-             its process list, and for writer.step_failed in galera-agent.log on each member",
+            "no member took over from {} within {} s. If its process list has a schema change or an import, try again \
+             when that has ended. Otherwise look for writer.step_failed in galera-agent.log on each member",
             self.member.name,
             deadline.as_secs()
         )

@@ -13,7 +13,8 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
              member has failed, run `galera-ctl rejoin` on it"
         }
         LeaveRefused::WouldNotRestart(_) => {
-            "Start them first with `bosh start`. To stop the whole cluster, run `bosh stop` without --hard first. To \
+            "Start them first with `bosh start`. If this deploy has deleted one, run `galera-ctl maintenance on MEMBER \
+             --reason deleted` with its name, and try again. To stop the whole cluster, run `bosh stop` without --hard first. To \
              accept an outage, run `galera-ctl maintenance on --reason TEXT` and try again. While BOSH \
              then waits in post-start, run `galera-ctl maintenance off --force` and follow `galera-ctl status`"
         }

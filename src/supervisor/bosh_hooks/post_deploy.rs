@@ -52,7 +52,10 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
         if has_lost_vm || progress.stalled_for() >= config.timeouts.post_deploy {
             let diagnosis = diagnose(&config.cluster, &peers);
             print_line!("{}\n{diagnosis}", member_table::render_member_table(&peers));
-            ensure!(!has_lost_vm, "the cluster runs without a member whose VM does not answer; {peer_summary}");
+            ensure!(
+                !has_lost_vm,
+                "the cluster runs without a member whose VM does not answer; {peer_summary}. If the VM is gone, recreate it with `bosh cck`"
+            );
             bail!(
                 "the cluster is incomplete and no member has made progress for {} s: {}",
                 config.timeouts.post_deploy.as_secs(),

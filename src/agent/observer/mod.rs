@@ -47,8 +47,6 @@ use self::status_monitor::StatusMonitor;
 use self::supervisor_poller::SupervisorPoller;
 use self::table_monitor::TableMonitor;
 
-/// Galera's default port for incremental state transfers.
-const IST_PORT: u16 = 4568;
 const SST_PORT: u16 = 4444;
 /// Time for which a failed SST is reported. A donor that is avoided gets no chance to succeed.
 const SST_FAILURE_PERIOD: Duration = Duration::from_secs(30 * 60);
@@ -171,7 +169,7 @@ impl MemberObserver {
         let found = ListeningPorts {
             sql: open.contains(&self.config.mariadb.port),
             galera: open.contains(&self.config.mariadb.galera_port),
-            ist: open.contains(&IST_PORT),
+            ist: open.contains(&ports::IST_PORT),
             sst: open.contains(&SST_PORT),
         };
         *cached = sql_responds.then(|| (Instant::now(), found));

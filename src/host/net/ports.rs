@@ -12,6 +12,9 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, socket_with};
 
 use super::dns;
 
+/// Galera's default port for incremental state transfers.
+pub const IST_PORT: u16 = 4568;
+
 /// Returns the TCP ports that have a listener on this VM, from `/proc/net`.
 pub fn listening_tcp_ports() -> BTreeSet<u16> {
     ["/proc/net/tcp", "/proc/net/tcp6"]

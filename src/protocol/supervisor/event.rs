@@ -161,6 +161,8 @@ pub struct ServerSample {
     pub donation: Option<OutgoingTransferSample>,
     /// Whether the client port was checked, and has no listener.
     pub is_client_port_closed: bool,
+    /// Whether the IST port has a listener. Galera closes it as soon as the donor has connected (`ist::Receiver::run`).
+    pub is_ist_port_open: bool,
 }
 
 /// A running `mariadbd` that was started manually or by an earlier supervisor.

@@ -86,6 +86,7 @@ impl SupervisorExecutor {
             donation: if is_donor { processes::donor_sst_progress(pid) } else { None },
             local: self.take_local_snapshot(),
             received_bytes: if is_donor { None } else { processes::sst_bytes_written(pid) },
+            is_ist_port_open: !is_donor && ports::listening_tcp_ports().contains(&ports::IST_PORT),
             is_client_port_closed: check_client_port && !ports::listening_tcp_ports().contains(&client_port),
         }
     }

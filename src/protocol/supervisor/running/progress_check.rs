@@ -74,6 +74,7 @@ impl Supervisor {
                 transfer_kind: detect_transfer_kind(log, received_bytes.unwrap_or_default()),
                 waiting_for_donor: is_waiting_for_donor(log),
                 sql_reports_joining: server.has_local_state(WsrepLocalState::Joining),
+                ist_port_open: sample.is_ist_port_open,
                 client_port_closed: sample.is_client_port_closed,
                 synced_but_not_ready: is_synced_but_not_accepting_clients(log),
                 work_done: work_done.wrapping_add(logged_progress_counter(log)),

@@ -153,6 +153,8 @@ pub struct StartupSample {
     pub sql_reports_joining: bool,
     /// Whether nothing listens on the client port, so that the server cannot be serving clients.
     pub client_port_closed: bool,
+    /// Whether the server listens for a donor that has not connected yet.
+    pub ist_port_open: bool,
     /// Whether busy donors rejected the transfer request, and Galera is retrying it.
     pub waiting_for_donor: bool,
     /// Whether Galera has logged Synced, but the server has not logged `ready for connections`.
@@ -231,7 +233,9 @@ impl StartupWatchdog {
         // since it became ready.
         let did_work = sample.work_done != self.last_sample.work_done
             && (sample.sql_reports_joining || sample.client_port_closed || !sample.synced_but_not_ready);
-        let progressed = did_work
+        // Until the IST begins, a joiner's only work is to queue the cluster's new write sets.
+        let awaits_ist = sample.sql_reports_joining && sample.ist_port_open;
+        let progressed = (did_work && !awaits_ist)
             || sample.received_bytes != self.last_sample.received_bytes
             || sample.has_donor != self.last_sample.has_donor;
         let blocked_by_ddl = self.is_waiting_for_ddl(sample);
@@ -386,6 +390,22 @@ mod tests {
             );
         }
         (watchdog, start)
+    }
+
+    // Covers: T7
+    #[test]
+    fn queueing_write_sets_is_no_progress_before_the_donor_has_connected() {
+        check_all_rows([(true, true), (false, false)], |(ist_port_open, is_aborted)| {
+            let at = |second| StartupSample {
+                sql_reports_joining: true,
+                ist_port_open,
+                work_done: second,
+                ..Default::default()
+            };
+            let (watchdog, start) = watchdog_after(&[(1, at(1), true), (700, at(700), true)]);
+            let reason = watchdog.abort_reason(StartMode::Join, TIMEOUTS, start + Duration::from_secs(700));
+            assert_eq!(reason.is_some(), is_aborted);
+        });
     }
 
     // Covers: T7

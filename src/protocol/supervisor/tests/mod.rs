@@ -90,6 +90,7 @@ impl TestExecutor {
                 received_bytes: None,
                 donation: None,
                 is_client_port_closed: false,
+                is_ist_port_open: false,
             },
             disk_space: HostStatus::default(),
             unsupervised: None,

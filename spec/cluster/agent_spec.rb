@@ -5,7 +5,7 @@ require_relative '../../ci/lab.d/connection'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'the agent API', type: :cluster do
-  ClusterSpec.with_lab(self, 'agent', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'agent', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   api = YAML.safe_load(File.read(File.join(RELEASE_DIR, 'src/guide/reference/openapi.yaml')), aliases: true)
   operations = api['paths'].flat_map { |path, item| item.map { |verb, operation| [path, verb.upcase, operation] } }
@@ -204,13 +204,6 @@ RSpec.describe 'the agent API', type: :cluster do
     [*slow, prompt].compact.each(&:close)
   end
 
-  it 'reports read_only in the health check while it is set' do
-    lab.sql(2, 'SET GLOBAL read_only=ON')
-    wait('the health check to report read-only') { http(2, '/').last.start_with?('read-only:') }
-    lab.sql(2, 'SET GLOBAL read_only=OFF')
-    wait('the health check to report synced') { http(2, '/', auth: false) == [200, 'synced'] }
-  end
-
   # Covers: G15, Q12
   it 'rotates its password in a rolling deploy while all members stay reachable' do
     old, new = credentials(0).last, 'the new one'
@@ -221,5 +214,16 @@ RSpec.describe 'the agent API', type: :cluster do
     expect([new, old].map(&status_with)).to eq(%w[200 401])
     wait_healthy
     expect(ctl(0, 'status')).to be_ok
+  end
+end
+
+RSpec.describe 'the agent API without proxies', type: :cluster do
+  ClusterSpec.with_lab(self, 'agent', nodes: 1, ops: ClusterSpec::MINIMAL)
+
+  it 'reports read_only in the health check while it is set' do
+    lab.sql(0, 'SET GLOBAL read_only=ON')
+    wait('the health check to report read-only') { http(0, '/').last.start_with?('read-only:') }
+    lab.sql(0, 'SET GLOBAL read_only=OFF')
+    wait('the health check to report synced') { http(0, '/', auth: false) == [200, 'synced'] }
   end
 end

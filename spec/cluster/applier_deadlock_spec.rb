@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'an applier deadlock on members that cannot leave', type: :cluster do
   properties = { 'mariadb.applier_threads' => 4, 'mariadb.stalled_member_timeout' => 'never' }
-  ClusterSpec.with_lab(self, 'deadlock', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL, properties: properties)
+  ClusterSpec.with_lab(self, 'deadlock', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
 
   # The conflict is also logged, but resolves itself, if the later transaction is the one that requests the lock.
   def deadlocked?(instance) = log(instance, 'mariadb/mariadb.err.log').match?(/^request: \(\d+\s+seqno \d+\s+wsrep \(toi/)

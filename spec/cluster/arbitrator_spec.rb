@@ -5,7 +5,7 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'two members and an arbitrator', type: :cluster do
   arbitrator_ops = File.join(RELEASE_DIR, 'templates/ops/arbitrator.yml')
-  ClusterSpec.with_lab(self, 'garbd', ops: ClusterSpec::MINIMAL + [arbitrator_ops])
+  ClusterSpec.with_lab(self, 'garbd', ops: ClusterSpec::MINIMAL_WITH_PROXY + [arbitrator_ops])
 
   arbitrator = 'arbitrator/0'
   define_method(:arbitrator) { arbitrator }

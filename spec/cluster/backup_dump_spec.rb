@@ -5,7 +5,7 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'dumps, progress and error messages of the backup commands', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'bkdump', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled, ClusterSpec::UNGUARDED))
+  ClusterSpec.with_lab(self, 'bkdump', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: BackupHelpers::SHARE.merge(unscheduled, ClusterSpec::UNGUARDED))
 
   # Trigger and routine headers as mariadb-dump writes them. In a row, they must survive the dump unchanged.
   lookalike = "\nDELIMITER ;;\nCREATE DEFINER=`vcap`@`localhost` x\n/*!50003 CREATE*/ /*!50017 DEFINER=`vcap`@`localhost`*/"

@@ -5,7 +5,7 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'backups after a forced bootstrap', type: :cluster do
   include BackupHelpers
   yearly = { 'backup.schedule' => '0 0 1 6 *', 'backup.verify_schedule' => '0 0 1 6 *' }
-  ClusterSpec.with_lab(self, 'bkforced', rebuild_on_failure: false, nodes: 3, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(yearly))
+  ClusterSpec.with_lab(self, 'bkforced', rebuild_on_failure: false, nodes: 3, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: BackupHelpers::SHARE.merge(yearly))
 
   def insert(instance, ids) = ids.each { |id| rows(instance, "INSERT INTO shop.orders VALUES (#{id})") }
   def backup_names = backup_status(0).fetch('backups', []).map { |it| it['name'] }

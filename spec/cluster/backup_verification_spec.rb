@@ -5,7 +5,7 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'backup verification and retention', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'bkverify', nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled),
+  ClusterSpec.with_lab(self, 'bkverify', nodes: 1, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: BackupHelpers::SHARE.merge(unscheduled),
                                          rebuild_on_failure: false)
 
   let(:sandbox_id) { '65530' }

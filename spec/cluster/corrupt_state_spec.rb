@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
-  ClusterSpec.with_lab(self, 'damage', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'damage', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   after do |example|
     next if example.exception
@@ -85,11 +85,11 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   end
 
   it 'never bootstraps the nil UUID after all members crash in an ALTER TABLE; a forced bootstrap loses nothing' do
-    lab.instances.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
-    kill_during_ddl(lab.instances)
+    lab.members.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+    kill_during_ddl(lab.members)
     start_all
-    lab.instances.each { |i| wait_detail(i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*galera-ctl bootstrap mysql\/\d/) }
-    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    lab.members.each { |i| wait_detail(i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*galera-ctl bootstrap mysql\/\d/) }
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     status = ctl(0, 'status', '--json')
     expect([status.status, *JSON.parse(status.out)['diagnosis'].values_at('code', 'message')]).to match([12, 'BootstrapUnsafe', /the position of .* is unknown/])
     node = supervisor(0)['detail'][%r{galera-ctl bootstrap (mysql/\d)}, 1]
@@ -138,7 +138,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     start_all
     wait_detail('mysql/0', %r{galera-ctl bootstrap mysql/0})
     sleep 2
-    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     refused = run_bootstrap(1)
     expect([refused.status, refused.text]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', 'galera-ctl bootstrap mysql/0')])
     forced = run_bootstrap(1, 'mysql/0')
@@ -171,7 +171,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     start_all
     wait_detail('mysql/0', /its member state is unreadable/)
     sleep 2
-    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     lab.exec(1, 'sh', '-c', 'cat > /var/vcap/store/mariadb/galera/member-state.json', stdin: kept)
   end
 
@@ -190,11 +190,11 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   it 'bootstraps only through the errand when all member state files are lost' do
     crash_all
     remove_saved_views
-    lab.instances.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/member-state.json') }
+    lab.members.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/member-state.json') }
     start_all
     wait_detail('mysql/0', /has data but no epoch history.*bosh run-errand bootstrap --instance mysql.\d \(EveryMemberSeen/)
     sleep 2
-    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     results = errand
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
   end

@@ -4,9 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Checks each of the agent's probes once, and that diagnosing changes nothing. Variations of a diagnosis belong in
 # src/diagnostics/diagnosis/tests/replay.rs, which reads the observations that UPDATE_GOLDEN=1 records here.
-RSpec.describe 'galera-ctl diagnose', type: :cluster do
-  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL, properties: { 'mariadb.auto_recovery' => 'errand' })
-
+RSpec.shared_context 'with a diagnosis' do
   program = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
   client = 'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
   define_method(:ctl) { |instance, *args, **options| lab.exec(instance, program, *args, **options) }
@@ -28,46 +26,19 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
-  def pids = lab.instances.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
+  def pids = lab.members.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
 
   # Checks that no mariadbd was started or stopped and no epoch was added, unless the example is tagged :restarts.
   around do |example|
-    before = [pids, lab.instances.map { |i| member_state(i)['epoch_history']&.size }]
+    before = [pids, lab.members.map { |i| member_state(i)['epoch_history']&.size }]
     example.run
-    expect([pids, lab.instances.map { |i| member_state(i)['epoch_history']&.size }]).to eq(before) unless example.metadata[:restarts]
+    expect([pids, lab.members.map { |i| member_state(i)['epoch_history']&.size }]).to eq(before) unless example.metadata[:restarts]
   end
+end
 
-  # Runs the statement in a session that stays open while the block runs.
-  def in_session(instance, statement)
-    lab.exec(instance, 'sh', '-c', "((echo \"#{statement};\"; sleep 120) | #{client}) >/dev/null 2>&1 &")
-    yield
-  ensure
-    lab.exec(instance, 'pkill', '-f', '^sleep 120$')
-  end
-
-  def write_many(instance, count)
-    lab.exec(instance, 'sh', '-c', "(for n in $(seq #{count}); do echo 'INSERT INTO x.t VALUES ();'; done | #{client} --force) >/dev/null 2>&1 &")
-  end
-
-  before { lab.sql(0, 'CREATE DATABASE IF NOT EXISTS x; CREATE TABLE IF NOT EXISTS x.t (a INT AUTO_INCREMENT PRIMARY KEY)') }
-
-  # Covers: S1, K16
-  it 'exits 0 on a healthy cluster from status, diagnose and the errand, with 80-column text or JSON' do
-    wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
-    status, = wait_diagnosis('Healthy')
-    out = ctl(0, 'diagnose').out
-    expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
-    expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
-    expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
-    expect(out.lines.last).to eq("Status:   HEALTHY. 3 of 3 members synced; tolerates 1 failure.\n")
-    expect(ctl(0, 'status').text).to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* mysql/1 #{lab.address(1)} z2 primary Synced \d+ 0 0 \d+%})
-    results = lab.run_errand('diagnose')
-    expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    document = JSON.parse(ctl(2, 'diagnose', '--json').out)
-    expect(document.keys).to match_array(%w[schema at observer cluster exit_code overview diagnosis most_advanced connectivity members])
-    expect(document.values_at('schema', 'observer', 'exit_code')).to eq([1, 'mysql/2', 0])
-    expect(document['connectivity'].size).to eq(6)
-  end
+RSpec.describe 'galera-ctl diagnose without proxies', type: :cluster do
+  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL, properties: { 'mariadb.auto_recovery' => 'errand' })
+  include_context 'with a diagnosis'
 
   def record_observations(name)
     return unless ENV['UPDATE_GOLDEN']
@@ -96,6 +67,43 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
 
   def paste_advice
     diagnosis.dig('advice', 'commands').each { |it| expect(lab.exec(it['member'], 'sh', '-c', "/var/vcap/packages/mariadb-galera/bin/#{it['command']}")).to be_ok }
+  end
+end
+
+RSpec.describe 'galera-ctl diagnose', type: :cluster do
+  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: { 'mariadb.auto_recovery' => 'errand' })
+  include_context 'with a diagnosis'
+
+  # Runs the statement in a session that stays open while the block runs.
+  def in_session(instance, statement)
+    lab.exec(instance, 'sh', '-c', "((echo \"#{statement};\"; sleep 120) | #{client}) >/dev/null 2>&1 &")
+    yield
+  ensure
+    lab.exec(instance, 'pkill', '-f', '^sleep 120$')
+  end
+
+  def write_many(instance, count)
+    lab.exec(instance, 'sh', '-c', "(for n in $(seq #{count}); do echo 'INSERT INTO x.t VALUES ();'; done | #{client} --force) >/dev/null 2>&1 &")
+  end
+
+  before { lab.sql(0, 'CREATE DATABASE IF NOT EXISTS x; CREATE TABLE IF NOT EXISTS x.t (a INT AUTO_INCREMENT PRIMARY KEY)') }
+
+  # Covers: S1, K16
+  it 'exits 0 on a healthy cluster from status, diagnose and the errand, with 80-column text or JSON' do
+    wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
+    status, = wait_diagnosis('Healthy')
+    out = ctl(0, 'diagnose').out
+    expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
+    expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
+    expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
+    expect(out.lines.last).to eq("Status:   HEALTHY. 3 of 3 members synced; tolerates 1 failure.\n")
+    expect(ctl(0, 'status').text).to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* mysql/1 #{lab.address(1)} z2 (writer|standby) Synced \d+ 0 0 \d+%})
+    results = lab.run_errand('diagnose')
+    expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
+    document = JSON.parse(ctl(2, 'diagnose', '--json').out)
+    expect(document.keys).to match_array(%w[schema at observer cluster exit_code overview diagnosis most_advanced connectivity members])
+    expect(document.values_at('schema', 'observer', 'exit_code')).to eq([1, 'mysql/2', 0])
+    expect(document['connectivity'].size).to eq(6)
   end
 
   it 'warns only about tables that Galera replicates badly or not at all' do
@@ -257,12 +265,12 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.monit(2, 'stop', 'galera-agent')
     wait('the agent of mysql/2 to exit') { !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
     expect(wait_diagnosis('Degraded').first(2)).to match([10, a_string_including('only the agent of mysql/2')])
-    lab.instances.each { |i| lab.monit(i, 'stop', 'galera-agent') }
-    wait('all agents to be down') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-agent').ok? } }
+    lab.members.each { |i| lab.monit(i, 'stop', 'galera-agent') }
+    wait('all agents to be down') { lab.members.none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-agent').ok? } }
     expect(wait_diagnosis('NoAgentReachable').first(2)).to match([13, a_string_including('the database state is unknown')])
     expect(lab.run_errand('diagnose', instance: 1).values.first.status).to eq(13)
   ensure
-    lab.instances.each { |i| lab.monit(i, 'start', 'galera-agent') }
+    lab.members.each { |i| lab.monit(i, 'start', 'galera-agent') }
     wait_code('Healthy')
   end
 

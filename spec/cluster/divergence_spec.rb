@@ -3,11 +3,11 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'members with diverged data', type: :cluster do
-  ClusterSpec.with_lab(self, 'fork', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'fork', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   after do |example|
     next if example.exception
-    lab.instances.each { |i| lab.exec(i, 'nft', 'add table inet galera; delete table inet galera') if lab.vm(i).up? }
+    lab.members.each { |i| lab.exec(i, 'nft', 'add table inet galera; delete table inet galera') if lab.vm(i).up? }
     reset_cluster
   end
 
@@ -119,7 +119,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     wait('mysql/1 to apply the row') { entries(1).include?('only on the two') }
     # Heal this link last: together the two would regain quorum before they learn of the forced bootstrap.
     [[0, 1], [1, 0]].each { |at, from| drop_from(from, at: at) }
-    wait('all members to be non-Primary') { lab.instances.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
+    wait('all members to be non-Primary') { lab.members.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
     forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
     expect(forced.text).to include('Recovered: mysql/2 was bootstrapped', 'Not joined'), forced.to_s
     40.times { |n| write(2, "onward #{SecureRandom.hex(4)} #{n}") }
@@ -185,12 +185,12 @@ RSpec.describe 'members with diverged data', type: :cluster do
     expect(lab.sql(2, "SET GLOBAL wsrep_provider_options='pc.bootstrap=YES'")).to be_ok
     wait('two primaries') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } && synced?(2) }
     expect(lab.sql(2, "INSERT INTO ledger.entries VALUES ('other side')")).to be_ok
-    pids = lab.instances.map { |i| lab.mariadbd(i) }
+    pids = lab.members.map { |i| lab.mariadbd(i) }
     expect([ctl(0, 'status').status, ctl(0, 'status').text]).to match([12, a_string_matching(%r{Split brain: .*mysql/0, mysql/1 \| mysql/2.*galera-ctl runbook SplitBrain})])
     refused = errand
     expect(refused.values.map(&:status)).to eq([3, 3, 3]), errand_output(refused)
     expect(refused.values.map(&:out)).to all(include('SplitBrain'))
-    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq(pids)
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(pids)
     wait('the manual promotion to be recorded') { epoch_history(2).last == %w[mysql/2 manual] }
     # A member that starts during the split brain joins neither side.
     lab.stop(1)

@@ -7,7 +7,7 @@ require_relative 'support/cluster_helpers'
 { 'quad' => [4, [0, 1], [2, 3], 'wan'], 'pair' => [2, [0], [1], 'lan'] }.each do |name, (nodes, left, right, profile)|
   RSpec.describe "a cluster of #{nodes} partitioned into equal halves", type: :cluster do
     properties = { 'mariadb.segment_by_az' => true, 'mariadb.network_profile' => profile }
-    ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::MINIMAL, properties: properties)
+    ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
 
     it 'has one segment per AZ, and replicates over a slow link to one of them' do
       segments = lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/gmcast.segment = (\d+)/, 1] }
@@ -22,19 +22,19 @@ require_relative 'support/cluster_helpers'
 
     # The default is longer than any member waits before it acts automatically.
     def expect_no_action(seconds: 30)
-      before = lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['epoch_history'].size] }
+      before = lab.members.map { |i| [lab.mariadbd(i), member_state(i)['epoch_history'].size] }
       (seconds * 2).times do
-        expect(lab.instances.map { |i| wsrep(i, 'cluster_status') }).not_to include('Primary')
+        expect(lab.members.map { |i| wsrep(i, 'cluster_status') }).not_to include('Primary')
         sleep 0.5
       end
-      expect(lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['epoch_history'].size] }).to eq(before)
+      expect(lab.members.map { |i| [lab.mariadbd(i), member_state(i)['epoch_history'].size] }).to eq(before)
     end
 
     # Covers: Q1, Q2, Q12, Q13, H11
     it 'takes no action during the partition, reports why, and merges automatically once it heals' do
       write(0, 'before the partition')
       left.product(right).each { |a, b| lab.cut_link(a, b) }
-      wait('all members to be non-Primary') { lab.instances.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
+      wait('all members to be non-Primary') { lab.members.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
       expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('without quorum')").err).to include('WSREP has not yet prepared node for application use')
       wait_detail('mysql/0', %r{no quorum.*MembersUnreachable: .*mysql/#{right.last}})
       expect_no_action

@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'the eviction of a crashed server', type: :cluster do
-  ClusterSpec.with_lab(self, 'evict', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'evict', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   before { write(0, SecureRandom.hex(4)).then { expect_nothing_lost } }
   after do |example|

@@ -10,7 +10,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20, 'stall_timeout_overrides.drain' => '20s',
                  'drain.grace' => '1s', 'stalled_member_timeout' => 'never', 'gcache_size' => '32M', 'stall_timeout_overrides.join' => "#{30 * Lab::TIMEOUT_FACTOR}s",
                  'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'app' } } }
-  ClusterSpec.with_lab(self, 'exhaust', ops: Lab::OpsFiles.minimal('backup', 'backup-local'), disk: 299,
+  ClusterSpec.with_lab(self, 'exhaust', ops: BackupHelpers::OPS_WITH_PROXY, disk: 299,
                                         properties: properties.transform_keys { |name| "mariadb.#{name}" }.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
 
   def binlog_mib(instance) = Dir[lab.vm(instance).path(data_path(instance, 'mysql-bin.0*'))].sum { |file| File.size?(file).to_i } >> 20

@@ -5,7 +5,7 @@ require_relative 'support/cluster_helpers'
 # Injects faults into real members, and checks the diagnosis code, message and exit status, and that no unsafe action follows.
 # mysql/2 has its own loop-mounted file system, so that its disk can be slowed down.
 RSpec.describe 'fault diagnosis', type: :cluster do
-  ClusterSpec.with_lab(self, 'faults', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL,
+  ClusterSpec.with_lab(self, 'faults', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY,
                                       properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.stall_timeout_overrides.join' => '30s',
                                                     'mariadb.stalled_member_timeout' => 'never' })
 
@@ -16,8 +16,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   let(:store) { '/var/vcap/store' }
 
   def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
-  def pids = lab.instances.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
-  def epoch_counts = lab.instances.map { |i| member_state(i)['epoch_history']&.size }
+  def pids = lab.members.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
+  def epoch_counts = lab.members.map { |i| member_state(i)['epoch_history']&.size }
 
   # Polls until one diagnosis has these cluster, member and warning codes, the next `diagnose` prints these messages, and the
   # next `status` prints the `screen` patterns and exits with this status.
@@ -50,7 +50,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # After a failure, repair the cluster for the following examples.
   after do |example|
     next unless example.exception
-    lab.instances.each { |i| lab.exec(i, 'sh', '-c', 'pkill -x socat; nft "add table inet sst; delete table inet sst"') }
+    lab.members.each { |i| lab.exec(i, 'sh', '-c', 'pkill -x socat; nft "add table inet sst; delete table inet sst"') }
     heal_group
     # An inconsistent member waits for an operator.
     diagnosis['members'].each { |m| ctl(m['name'], 'rejoin', '--abandon-data', '--delete') if m['code'] == 'Inconsistent' }
@@ -91,7 +91,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   end
 
   def heal_group
-    lab.instances.each { |i| lab.exec(i, 'nft', 'add table inet group; delete table inet group') if lab.vm(i).up? }
+    lab.members.each { |i| lab.exec(i, 'nft', 'add table inet group; delete table inet group') if lab.vm(i).up? }
     lab.heal
   end
 
@@ -123,14 +123,15 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # Covers: T6
   it 'reports writes stalled behind DDL that waits for a lock, names the statement, and fails the health check' do
     holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP(300)'"
+    expect(ctl(0, 'switchover', 'mysql/0')).to be_ok
     lab.sql(0, 'CREATE TABLE x.locked (a INT PRIMARY KEY); CREATE TABLE x.free (a INT PRIMARY KEY)')
     session = ->(statement) { "(echo '#{statement}' | #{client}) >/dev/null 2>&1 &" }
     lab.exec(0, 'sh', '-c', session.call('LOCK TABLES x.locked READ; SELECT SLEEP(300)'))
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
-    expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
+    expect_diagnosis('WritesStalled', 12, { 'mysql/0' => 'WritesStalled' },
                      screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE,\s+table\s+x\.locked,\s+user\s+\w+\)/, /stays in the cluster because stalled_member_timeout/,
-                              %r{DEGRADED.*Writes are blocked on mysql/0}, /-e 'SHOW PROCESSLIST'/])
+                              %r{DOWN.*Writes are blocked on the writer, mysql/0}, /-e 'SHOW PROCESSLIST'/])
     wait('the health check to fail', 90) { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
     lab.exec(0, 'pkill', '-x', 'mariadb')
@@ -145,7 +146,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
       wait('mysql/1 to go down') { !synced?(1) }
       wait_healthy
     end
-    expect_diagnosis('Healthy', 0, warnings: %w[MemberCrashLoop], messages: [%r{mysql/1: mariadbd crashed \d+ times within \d+ s, last exit signal: 9}])
+    expect_diagnosis('Healthy', 0, warnings: %w[MemberCrashLoop], messages: [%r{mysql/1: mariadbd crashed \d+ times within the last hour, most recently \d+ s ago with signal: 9}])
     crashes = metrics(1)[/^mariadb_galera_crashes_total (\d+)/, 1].to_i
     expect(crashes).to be >= 3
   end
@@ -227,7 +228,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     expect_diagnosis('Degraded', 10, { 'mysql/2' => 'NetworkFault' }, warnings: %w[NetworkFault],
                      messages: [/partitioned from the primary component; it rejoins once the network is back/])
     cut_group(1, 0)
-    expect_diagnosis('MembersUnreachable', 11, lab.instances.to_h { |i| [i, 'NonPrimary'] },
+    expect_diagnosis('MembersUnreachable', 11, lab.members.to_h { |i| [i, 'NonPrimary'] },
                      messages: [/split into several components without quorum; links between them are down/, /Caution Bootstrap only with the errand or galera-ctl/])
     heal_group
     wait_healthy
@@ -271,6 +272,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
 
     closed = 'add table inet sst; add chain inet sst in { type filter hook input priority 0; }; add rule inet sst in tcp dport 4444 drop'
     expect(lab.exec(1, 'nft', closed)).to be_ok
+    # With the job's own limit, the donor would give up after seconds.
+    lab.members.each { |i| lab.exec(i, 'sysctl', 'net.ipv4.tcp_syn_retries=6') }
     expect(ctl(1, 'rejoin', '--abandon-data')).to be_ok
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Joining' }, screen: [%r{mysql/1 \S+ z2 - Joiner}])
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'TransferStuck' },

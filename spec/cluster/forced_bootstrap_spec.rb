@@ -7,7 +7,7 @@ require_relative '../../ci/chaos.d/operator'
 # Every refusal prints a command that works in that state. A simulated operator runs exactly what is printed; the cluster must
 # recover, and may lose only the data that the command named.
 RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
-  ClusterSpec.with_lab(self, 'forced', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'forced', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   before { write(0, "before #{SecureRandom.hex(4)}") }
 

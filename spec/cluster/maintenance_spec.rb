@@ -4,7 +4,7 @@ require 'time'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'maintenance mode', type: :cluster do
-  ClusterSpec.with_lab(self, 'maint', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'maint', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   # Runs the command as an operator would over `bosh ssh`, and joins the line-wrapped output into one line.
   def maintenance(*arguments, on: 0)
@@ -32,7 +32,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
     http_status == 200 ? JSON.parse(body)['records'].to_h { |record| record.values_at('scope', 'type') } : {}
   end
 
-  def pids = lab.instances.to_h { |i| [i, lab.mariadbd(i)] }
+  def pids = lab.members.to_h { |i| [i, lab.mariadbd(i)] }
 
   def expect_result(result, status, *texts)
     expect([result.status, result.text]).to match([status, a_string_including(*texts)])
@@ -59,9 +59,9 @@ RSpec.describe 'maintenance mode', type: :cluster do
     it 'is enabled by one command, acknowledged by each member, and shown everywhere' do
       output = switch_on('--for', '1h', on: 1)
       expect(output).to include('maintenance of the whole cluster is on, by alice: a new switch')
-      expect(output).to include(*lab.instances.map { |i| "#{i} acknowledged" })
-      expect(lab.instances.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'on'))
-      expect(lab.instances.map { |i| events(i, 'maintenance.on') }).to eq([1, 1, 1])
+      expect(output).to include(*lab.members.map { |i| "#{i} acknowledged" })
+      expect(lab.members.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'on'))
+      expect(lab.members.map { |i| events(i, 'maintenance.on') }).to eq([1, 1, 1])
       # The health check answers from the last probe.
       wait('the health check to show maintenance') { JSON.parse(http(0, '/api/v1/status', auth: false).last).values_at('healthy', 'maintenance') == [true, true] }
       expect(http(0, '/', auth: false)).to eq([200, 'synced'])
@@ -79,10 +79,10 @@ RSpec.describe 'maintenance mode', type: :cluster do
     # Covers: H17
     it 'survives restarts of the agent and supervisor, which leave mariadbd running' do
       before = pids
-      lab.instances.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-agent') }
-      lab.instances.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start') }
-      wait('every mariadbd to be adopted') { lab.instances.all? { |i| adopted?(i, before[i]) } }
-      wait('every agent to report maintenance again') { lab.instances.all? { |i| http(i, '/', auth: false).first == 200 && maintenance_states(i) == { 'cluster' => 'on' } } }
+      lab.members.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-agent') }
+      lab.members.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start') }
+      wait('every mariadbd to be adopted') { lab.members.all? { |i| adopted?(i, before[i]) } }
+      wait('every agent to report maintenance again') { lab.members.all? { |i| http(i, '/', auth: false).first == 200 && maintenance_states(i) == { 'cluster' => 'on' } } }
       expect(pids).to eq(before)
     end
 
@@ -128,21 +128,21 @@ RSpec.describe 'maintenance mode', type: :cluster do
     it 'keeps all members down after a power loss until the operator ends it with --force' do
       write(0, 'before the power loss in maintenance')
       before = epoch_history(0)
-      expect_no_start(*lab.instances) do
+      expect_no_start(*lab.members) do
         lab.power_off(*lab.instances)
         lab.power_on(*lab.instances)
-        lab.instances.each { |i| wait_detail(i, /maintenance of the whole cluster is on.*otherwise: PC recovery/) }
+        lab.members.each { |i| wait_detail(i, /maintenance of the whole cluster is on.*otherwise: PC recovery/) }
       end
       refused = maintenance('off', '--owner', 'alice')
       expect_result(refused, 3, 'If maintenance ended now, this would happen automatically:', 'mysql/1 would run PC recovery', 'Refused: the cluster is not healthy')
-      expect(lab.instances.map { |i| lab.mariadbd(i) }).to all(be_nil)
+      expect(lab.members.map { |i| lab.mariadbd(i) }).to all(be_nil)
       output = switch_off('--owner', 'alice', '--force')
       expect(output).to include('mysql/2 acknowledged', 'Automatic recovery resumes after 3 more checks')
       wait_healthy
       expect(log(0)).to include('automatic recovery resumes after 3 more')
       expect_nothing_lost
       expect(epoch_history(0)).to eq(before)
-      expect(lab.instances.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'off'))
+      expect(lab.members.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'off'))
     end
 
     # Covers: H9, H16
@@ -152,7 +152,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect_nothing_lost
       switch_on
       kill_all
-      lab.instances.each { |i| wait_detail(i, /maintenance of the whole cluster is on/) }
+      lab.members.each { |i| wait_detail(i, /maintenance of the whole cluster is on/) }
       remove_saved_views
       refused = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run')
       expect_result(refused, 3, 'Refused: maintenance of the whole cluster is on', '--during-maintenance')
@@ -255,17 +255,17 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect(maintenance_states(0)['cluster']).to eq('on'), 'maintenance ended while a member was down'
       maintenance('start', 'mysql/2', '--reason', 'done')
       wait_healthy
-      wait('maintenance to end automatically') { lab.instances.all? { |i| maintenance_states(i)['cluster'] == 'off' } }
+      wait('maintenance to end automatically') { lab.members.all? { |i| maintenance_states(i)['cluster'] == 'off' } }
       expect(maintenance('status').out).to include('is off, by expiry (healthy, no action pending)')
     end
 
     # Covers: H3
     it 'can be switched on all instances at once' do
-      on_all = ->(*arguments) { lab.instances.map { |i| Thread.new { maintenance(*arguments, on: i) } }.map(&:value) }
+      on_all = ->(*arguments) { lab.members.map { |i| Thread.new { maintenance(*arguments, on: i) } }.map(&:value) }
       expect(on_all.call).to all(be_ok)
       expect(on_all.call(*%w[on --owner alice --reason r])).to all(have_attributes(status: 0, out: include('is on, by alice: r')))
       expect(on_all.call('off')).to all(be_ok)
-      expect(lab.instances.map { |i| maintenance_states(i)['cluster'] }).to all(eq('off'))
+      expect(lab.members.map { |i| maintenance_states(i)['cluster'] }).to all(eq('off'))
       # Each command reads its own clock, and the record with the earlier time can arrive last.
       earlier = cluster_record.then { |it| it.merge('ended_at' => it['ended_at'] - 1) }
       expect(http(0, '/v1/maintenance', method: 'POST', body: { records: [earlier] }).first).to eq(200)
@@ -280,7 +280,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
     end
 
     it 'rejects invalid input with a clear error and changes nothing' do
-      before = lab.instances.map { |i| observation(i)['maintenance']['records'] }
+      before = lab.members.map { |i| observation(i)['maintenance']['records'] }
       [
         [%w[on], /--reason/],
         [%w[on --reason r --for soon], /for/],
@@ -300,7 +300,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       old = { records: [{ scope: 'cluster', revision: 1, type: 'off', ended_by: 'x', ended_at: 1, unfinished: [] }] }
       expect(http(0, '/v1/maintenance', method: 'POST', body: old)).to match([409, a_string_including('a newer maintenance record exists')])
       expect(http(0, '/v1/maintenance/override', method: 'POST', body: { owner: '', reason: 'r', lease_secs: 5 }).first).to eq(409)
-      expect(lab.instances.map { |i| observation(i)['maintenance']['records'] }).to eq(before)
+      expect(lab.members.map { |i| observation(i)['maintenance']['records'] }).to eq(before)
     end
   end
 end

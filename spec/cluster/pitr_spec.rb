@@ -19,7 +19,7 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     # A schedule that never fires during the test.
     yearly = "0 0 1 #{(Time.now.month + 5) % 12 + 1} *"
     backup = { 's3' => store.properties, 'encryption' => keys, 'interval' => '1s', 'archived_within' => '8s', 'schedule' => yearly, 'verify_schedule' => yearly }
-    lab.up(ops: BackupHelpers::BINLOG_OPS, properties: backup.transform_keys { |name| "backup.#{name}" }.merge(ClusterSpec::UNGUARDED))
+    lab.up(ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: backup.transform_keys { |name| "backup.#{name}" }.merge(ClusterSpec::UNGUARDED))
     wait_peers_known
   end
 
@@ -186,7 +186,7 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     lab.vms.each { |vm| vm.remove.then { vm.remove_disk } }
     File.write(other = File.join(lab.dir, 'other.yml'), [{ 'type' => 'replace', 'path' => '/name', 'value' => 'other' }].to_yaml)
     properties = lab.properties.merge('mariadb.cluster_name' => 'anew', 'backup.schedule' => '')
-    lab.deploy(nodes: 1, ops: [*ClusterSpec::MINIMAL, *Lab::OpsFiles.named('backup'), other], properties: properties)
+    lab.deploy(nodes: 1, ops: [*ClusterSpec::MINIMAL_WITH_PROXY, *Lab::OpsFiles.named('backup'), other], properties: properties)
     plan = backup(0, 'restore', '--from-deployment', deployment, '--to-end')
     expect(plan.text).to include(name, 'ALL its data', 'Nothing was changed')
     expect_success(backup(0, *command_from_plan(plan)))

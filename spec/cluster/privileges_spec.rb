@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Checks what runs as root, which user runs everything else, and that errors are logged where monit discards stderr.
 RSpec.describe 'privilege separation', type: :cluster do
-  ClusterSpec.with_lab(self, 'root', nodes: 1, ops: ClusterSpec::MINIMAL,
+  ClusterSpec.with_lab(self, 'root', nodes: 1, ops: ClusterSpec::MINIMAL_WITH_PROXY,
                                      properties: { 'mariadb.hooks.directory' => '/var/vcap/hooks' })
 
   let(:start) { '/var/vcap/jobs/mariadb/bin/start' }

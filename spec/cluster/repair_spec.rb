@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'repairing a member whose data differs', type: :cluster do
-  ClusterSpec.with_lab(self, 'repair', ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'repair', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   def old_data_dirs(instance) = monitoring(instance).fetch('quarantined_dirs')
   def accounts(instance) = rows(instance, "SELECT User, Host FROM mysql.global_priv ORDER BY 1, 2")

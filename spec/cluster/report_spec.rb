@@ -11,7 +11,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
   planted = { user: 'planted-user-1', log: 'planted-log-2', command: 'planted-command-3', key: 'planted+key/4', config: 'planted-config-5', url: 'planted-url-6' }
   properties = { 'mariadb.seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => planted[:user] } },
                  'mariadb.hooks.directory' => '/var/vcap/*/hooks', 'mariadb.hooks.timeout' => '2s' }
-  ClusterSpec.with_lab(self, 'report', ops: ClusterSpec::MINIMAL, properties: properties)
+  ClusterSpec.with_lab(self, 'report', ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
 
   def ctl(instance, *args, limit: 90)
     lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', *args, limit: limit)
@@ -29,7 +29,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
   def bundle_of(text) = text[%r{/var/vcap/\S+/bundle\.tar\.gz}] || raise("no bundle in:\n#{text}")
 
   # Flushed, because a later example cuts the power, which would leave an empty file.
-  define_method(:hook) do |kind, script, on: lab.instances, name: '10-test'|
+  define_method(:hook) do |kind, script, on: lab.members, name: '10-test'|
     on.each do |i|
       lab.exec(i, 'sh', '-c', "mkdir -p #{hooks}/#{kind} && cat > #{hooks}/#{kind}/.new && chmod 755 #{hooks}/#{kind}/.new && mv #{hooks}/#{kind}/.new #{hooks}/#{kind}/#{name} && sync -f #{hooks}", stdin: "#!/bin/sh\n#{script}\n")
     end
@@ -109,13 +109,13 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     end
     hook('pre-bootstrap', 'echo "not today: $GALERA_MEMBER"; exit 3')
     hook('on-diagnosis', 'cat >> /var/vcap/store/hooks/diagnoses; echo >> /var/vcap/store/hooks/diagnoses')
-    lab.instances.each { |i| lab.exec(i, 'chown', 'vcap:vcap', hooks) }
+    lab.members.each { |i| lab.exec(i, 'chown', 'vcap:vcap', hooks) }
     total_outage
-    vetoed = wait('the hook to prevent a recovery') { lab.instances.find { |i| log(i).include?('Refused by a pre-bootstrap hook') } }
+    vetoed = wait('the hook to prevent a recovery') { lab.members.find { |i| log(i).include?('Refused by a pre-bootstrap hook') } }
     expect(log(vetoed)).to match(/not today: mysql\/\d/)
     # Keep the outage going until two polls have confirmed it.
     wait('the on-diagnosis hook to receive the outage') { lab.exec(0, 'cat', "#{hooks}/diagnoses").out.include?('"previous_code":"Healthy"') }
-    expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
+    expect(lab.members.none? { |i| lab.mariadbd(i) }).to be(true)
     expect(log(vetoed)).to match(/incident report (collected in \S+ \(\d+ ms\)|is incomplete after \d+ ms)/)
     parent = '/var/vcap/store/mariadb/galera/incidents'
     bundle = wait('the incident report to be packed') { lab.exec(vetoed, 'sh', '-c', "ls #{parent}/*/bundle.tar.gz").out.lines.first&.chomp }
@@ -132,25 +132,25 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     results = errand('mysql/0')
     expect(results['mysql/0'].status).to eq(3), errand_output(results)
     expect(results['mysql/0'].text).to match(/Refused by a pre-bootstrap hook|finished: Refused/)
-    wait('all hook processes to exit') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-fx', 'sleep 77').ok? } }
-    expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
+    wait('all hook processes to exit') { lab.members.none? { |i| lab.exec(i, 'pgrep', '-fx', 'sleep 77').ok? } }
+    expect(lab.members.none? { |i| lab.mariadbd(i) }).to be(true)
   end
 
   it 'recovers even if the incident report cannot be saved, and runs the post-bootstrap hook' do
-    lab.instances.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/galera/incidents; echo x > /var/vcap/store/mariadb/galera/incidents') }
+    lab.members.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/galera/incidents; echo x > /var/vcap/store/mariadb/galera/incidents') }
     hook('post-bootstrap', 'cat > /var/vcap/store/hooks/after')
     hook('pre-bootstrap', 'exit 0')
     # A member retries automatically every minute. The errand would follow such an attempt, which still runs the previous hook.
-    wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)&.slice('fence') == { 'fence' => nil } } }
+    wait('all fences to be released') { lab.members.all? { |i| supervisor(i)&.slice('fence') == { 'fence' => nil } } }
     results = errand('mysql/0')
     expect(results['mysql/0'].status).to eq(0), errand_output(results)
     wait_healthy
-    coordinator = wait('the post-bootstrap hook to run') { lab.instances.find { |i| lab.exec(i, 'test', '-s', "#{hooks}/after").ok? } }
+    coordinator = wait('the post-bootstrap hook to run') { lab.members.find { |i| lab.exec(i, 'test', '-s', "#{hooks}/after").ok? } }
     facts = JSON.parse(lab.exec(coordinator, 'cat', "#{hooks}/after").out)
     expect(facts).to include('proof' => a_string_starting_with('EveryMemberSeen'), 'result' => a_string_including('all 3 members are Synced'))
     logs = log(coordinator) + log(0, 'bootstrap/galera-bootstrap.log')
     expect(logs).to include('could not save an incident report, continuing')
-    lab.instances.each { |i| lab.exec(i, 'rm', '-f', '/var/vcap/store/mariadb/galera/incidents') }
+    lab.members.each { |i| lab.exec(i, 'rm', '-f', '/var/vcap/store/mariadb/galera/incidents') }
   end
 
   # Covers: S21

@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'a single-member cluster', type: :cluster do
-  ClusterSpec.with_lab(self, 'single', nodes: 1, ops: ClusterSpec::MINIMAL)
+  ClusterSpec.with_lab(self, 'single', nodes: 1, ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   it 'serves, reports healthy, and gives the errand nothing to do' do
     write(0, 'alone')

@@ -4,7 +4,7 @@ require_relative 'support/cluster_helpers'
 
 # Each deploy either completes with the database available, or fails while a member still serves and says how to proceed.
 RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :cluster do
-  base = ClusterSpec::MINIMAL
+  base = ClusterSpec::MINIMAL_WITH_PROXY
   ClusterSpec.with_lab(self, 'topo', ops: base)
 
   # Deploys with the given manifest values replaced, by ops file path.
@@ -15,7 +15,7 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
   end
 
   def azs(*names) = { '/instance_groups/name=mysql/azs' => names }
-  def current_azs = azs(*lab.vms.map { |vm| vm.instance['az'] })
+  def current_azs = azs(*lab.members.map { |member| lab.vm(member).instance['az'] })
   def create_swap_delete = { '/update/vm_strategy?' => 'create-swap-delete' }
   def dns_links = { '/features?/use_dns_addresses' => true }
   def serving = lab.members.select { |i| lab.vm(i).up? && synced?(i) }
@@ -108,10 +108,10 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     deploy_with(placement, nodes: 1)
     write(survivor, 'after the scale-in')
 
-    lab.exec(survivor, 'nft', 'add table inet sst; add chain inet sst out { type filter hook output priority 0; }; add rule inet sst out tcp dport 4444 drop')
+    lab.exec(survivor, 'nft', 'add table inet sst; add chain inet sst out { type filter hook output priority 0; }; add rule inet sst out tcp dport 4444 tcp flags != syn drop')
     expect { deploy_with(placement, nodes: 2, properties: { 'mariadb.post_start_timeout' => "#{10 * Lab::TIMEOUT_FACTOR}s" }) }
       .to raise_error(Lab::TaskError, /post-start/)
-    expect(wsrep(survivor, 'local_state_comment')).to eq('Donor/Desynced')
+    wait("#{survivor} to donate") { wsrep(survivor, 'local_state_comment') == 'Donor/Desynced' }
     deploy_with(placement, nodes: 1, properties: {})
     write(survivor, 'after the failed scale-out')
     expect_nothing_lost

@@ -8,6 +8,8 @@ require_relative 'cluster_helpers'
 module BackupHelpers
   OPS = (ClusterSpec::MINIMAL + Lab::OpsFiles.named('backup', 'backup-local')).freeze
   BINLOG_OPS = (ClusterSpec::MINIMAL + Lab::OpsFiles.named('backup', 'backup-binlogs')).freeze
+  OPS_WITH_PROXY = (ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-local')).freeze
+  BINLOG_OPS_WITH_PROXY = (ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-binlogs')).freeze
   # Properties that keep the repository on the lab's share, which is `share` in the lab's directory on the host.
   SHARE = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share', 'backup.interval' => '1s' }.freeze
   RUN = 'galera-ctl backup'

@@ -15,7 +15,7 @@ module ClusterSpec
 
   DEFAULT = Lab::OpsFiles.default.freeze
   MINIMAL = Lab::OpsFiles.minimal.freeze
-  MINIMAL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
+  MINIMAL_WITH_PROXY = [*Lab::OpsFiles.minimal(proxy: true), File.join(__dir__, 'no-drain-delay.yml')].freeze
   MINIMAL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
   # Properties of a cluster whose operator has turned the guard settings off.
   UNGUARDED = { 'mariadb.additional_my_cnf.mysqld.wsrep_mode' => '' }.freeze

@@ -71,6 +71,8 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   end
 
   it 'recreates torn non-transactional system tables in the upgrade step, empty and on that member only' do
+    # After an SST in an earlier example, a member may be healthy while its upgrade still recreates these tables.
+    wait('earlier upgrades to finish') { lab.members.all? { |i| supervisor(i)['pending_post_sync'].nil? } }
     topics = value(0, 'SELECT COUNT(*) FROM mysql.help_topic')
     lab.monit(1, 'unmonitor', 'mariadb')
     lab.exec(1, 'pkill', '-KILL', '^(mariadbd|galera-start)$')

@@ -58,9 +58,10 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   def expect_sst_abort_after_isolating_mysql2(source, release)
     wait('the supervisor to watch the transfer') { supervisor(source)&.dig('child', 'donor_stall') }
     before = log(source).size
+    # The job's shorter timeout would end this transfer first, but not one to a joiner that hangs.
+    expect(lab.exec(source, 'sysctl', 'net.ipv4.tcp_syn_retries=7')).to be_ok
     lab.isolate(2)
     release.call
-    # TCP alone would take minutes to notice.
     wait('the SST scripts on the donor to exit', 120) { scripts(source).empty? }
     transfer_log = log(source, 'mariadb/mariadb.err.log').lines.grep(/WSREP_SST|State transfer/).last(4).join
     wait("the donor to log the reason; its transfer ended with:\n#{transfer_log}") do

@@ -113,7 +113,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'seeded_databases' => [{ 'name' => 'a', 'character_set' => 'latin1', 'collation' => 'utf8mb4_bin' }] }, /\Aseeded_databases\[0\].collation: .* not a collation/],
       [{ 'seeded_databases' => ['x' * 65] }, /\Aseeded_databases\[0\]: expected a database name/],
       [{ 'seeded_users' => { 'app' => 'top-secret' } }, /\Aseeded_users.app: expected a map of role, password/],
-      [user.('role' => nil), /\Aseeded_users.app.role: expected admin, schema, reader or minimal, found nothing/],
+      [user.('role' => nil), /\Aseeded_users.app.role: expected admin, schema, reader, replica or minimal, found nothing/],
       [user.('role' => 'reader', 'may_create' => ['views']), 'seeded_users.app.may_create: requires role schema.'],
       [user.('role' => 'schema-admin'), /\Aseeded_users.app.role: .* Write role: schema and databases/],
       [user.('schema' => 'cf'), /\Aseeded_users.app: expected the key role, .* found "schema"\. Write databases/],

@@ -425,6 +425,8 @@ pub enum SeedUserRole {
     Schema,
     /// Read access to all databases and to the server's status.
     Reader,
+    /// The same, and to the binary logs.
+    Replica,
     /// No privileges other than logging in.
     Minimal,
 }

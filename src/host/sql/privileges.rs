@@ -11,7 +11,8 @@ use crate::config::{SeedUser, SeedUserRole, StoredObjectKind};
 const GLOBAL: &str = "*.*";
 const ALL: &str = "ALL PRIVILEGES";
 const GRANT_OPTION: &str = "GRANT OPTION";
-const READER: [&str; 3] = ["SELECT", "PROCESS", "BINLOG MONITOR"];
+/// Without `LOCK TABLES`, because a table lock on any member stops all writes.
+const READER: [&str; 5] = ["SELECT", "SHOW VIEW", "PROCESS", "BINLOG MONITOR", "SLAVE MONITOR"];
 const SCHEMA: [&str; 15] = [
     "SELECT",
     "INSERT",
@@ -56,6 +57,7 @@ pub(super) fn grants_of_role(user: &SeedUser) -> Grants {
     match user.role {
         SeedUserRole::Minimal => Grants::new(),
         SeedUserRole::Reader => [(GLOBAL.to_owned(), to_set(&READER))].into(),
+        SeedUserRole::Replica => [(GLOBAL.to_owned(), to_set(&[&READER[..], &["REPLICATION SLAVE"]].concat()))].into(),
         SeedUserRole::Admin => [(GLOBAL.to_owned(), to_set(&[ALL, GRANT_OPTION]))].into(),
         SeedUserRole::Schema => {
             let optional = user.may_create.iter().flat_map(|kind| match kind {
@@ -114,7 +116,7 @@ mod tests {
     fn only_the_difference_to_the_role_is_granted_or_revoked() {
         let admin = "GRANT ALL PRIVILEGES ON *.* TO `a`@`%` IDENTIFIED BY PASSWORD '*9' WITH GRANT OPTION MAX_USER_CONNECTIONS 2";
         let owner = "GRANT ALL PRIVILEGES ON `x\\_y`.* TO `a`@`%`";
-        let rows: [(_, _, &[&str]); 7] = [
+        let rows: [(_, _, &[&str]); 8] = [
             ("admin", admin, &[]),
             ("minimal", admin, &["REVOKE ALL PRIVILEGES ON *.*", "REVOKE GRANT OPTION ON *.*"]),
             ("minimal", owner, &["REVOKE ALL PRIVILEGES ON `x\\_y`.*"]),
@@ -122,7 +124,12 @@ mod tests {
             (
                 "reader",
                 "GRANT SELECT, RELOAD ON *.* TO `a`@`%`",
-                &["REVOKE RELOAD ON *.*", "GRANT BINLOG MONITOR, PROCESS ON *.*"],
+                &["REVOKE RELOAD ON *.*", "GRANT BINLOG MONITOR, PROCESS, SHOW VIEW, SLAVE MONITOR ON *.*"],
+            ),
+            (
+                "replica",
+                "GRANT SELECT, PROCESS, BINLOG MONITOR, SHOW VIEW, SLAVE MONITOR ON *.* TO `a`@`%`",
+                &["GRANT REPLICATION SLAVE ON *.*"],
             ),
             (
                 "schema, databases: [x_y], may_create: [views]",

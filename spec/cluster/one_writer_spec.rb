@@ -2,6 +2,7 @@
 
 require_relative '../../ci/lab.d/resource_faults'
 require_relative 'support/client_load'
+require_relative 'support/guide_page'
 require_relative 'support/writer_helpers'
 
 RSpec.describe 'the single writer', type: :cluster do
@@ -89,6 +90,37 @@ RSpec.describe 'the single writer', type: :cluster do
       expect(ctl(standbys.first, 'switchover', standbys.first, limit: 200)).to be_ok
       expect([served_by('proxy/0'), open_members]).to eq([standbys.first, [standbys.first]])
     end
+  end
+
+  it 'commits no application write in read-only mode, also when the writer changes', :gate do
+    switch_on, switch_off = GuidePage.new('how-to/operate/read-only.md').blocks.map { |block| block.code.split.drop(1) }
+    count = -> { connect('proxy/0').query('SELECT COUNT(*) FROM ledger.entries') }
+    # These clients bypass the proxies, and so would find a member that opens for a moment.
+    client = Lab::LedgerWriter.new(lab, lab.members, user: 'client', password: 'secret', ledger: ledger).start
+    expect(ctl(standbys.first, *switch_on, limit: 200)).to have_attributes(ok?: true, out: include('is read-only'))
+    final_count = count.call
+    expect { connect('proxy/1').query(insert) }.to raise_error(Lab::Connection::Lost, 'ERROR 1290')
+    wait('status to show the mode') { ctl(writer, 'status').text.match?(/HEALTHY.*Writer: READ-ONLY/) }
+
+    expect(ctl(writer, 'switchover', limit: 200)).to be_ok
+    lab.kill(current_writer)
+    wait_healthy
+    expect([current_writer, open_members, count.call]).to match([be_truthy, [], final_count])
+
+    session = connect('proxy/0')
+    expect(ctl(writer, *switch_off, limit: 200)).to be_ok
+    session.query(insert)
+    client.wait_for_writes
+    expect_nothing_lost
+  ensure
+    client&.stop
+    ctl(writer, 'read-only', 'off')
+  end
+
+  it 'undoes a manual read_only, and logs the command that stops writes' do
+    rows(writer, 'SET GLOBAL read_only = ON')
+    wait('the reason') { log(writer, 'galera-agent/galera-agent.log').match?(/writer.closed .*galera-ctl read-only on/) }
+    wait('a writer') { open_members.one? }
   end
 
   it 'lets each schema change finish on all members when the writer changes during a migration' do

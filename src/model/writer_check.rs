@@ -100,7 +100,11 @@ struct WriterModel {
 fn to_view(tables: Tables) -> WriterView {
     let node = |(index, run): (usize, u8)| ViewNode { name: NAMES[index].into(), uuid: format!("{index}-{run}") };
     WriterView {
-        record: (tables.term > 0).then(|| WriterRecord { term: tables.term.into(), holder: node(tables.holder) }),
+        record: (tables.term > 0).then(|| WriterRecord {
+            term: tables.term.into(),
+            holder: node(tables.holder),
+            is_read_only: false,
+        }),
         nodes: tables.view.iter().enumerate().filter_map(|(index, run)| Some(node((index, (*run)?)))).collect(),
     }
 }
@@ -157,6 +161,7 @@ impl WriterModel {
             handover_reason: state.members[i].must_hand_over.then_some(HandoverReason::Stopping),
             requested_successor: None,
             in_maintenance: false,
+            awaits_read_only: false,
             // Any member may claim first.
             vacant_for: Duration::MAX,
             lost_writer_delay: Duration::ZERO,

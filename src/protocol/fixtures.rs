@@ -30,7 +30,7 @@ use crate::types::observation::{
 };
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
 use crate::types::server_process::ServerProcess;
-use crate::types::writer::{Candidacy, ProxyContact, ViewNode, WriterPhase, WriterStatus};
+use crate::types::writer::{Candidacy, ProxyContact, ReadOnlyMode, ViewNode, WriterPhase, WriterStatus};
 
 /// The default state UUID of all test fixtures.
 pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba);
@@ -577,6 +577,7 @@ pub fn writer_status(index: u32, writer: Option<u32>) -> WriterStatus {
         candidacy: Some(Candidacy::BEST),
         proxy_contact: ProxyContact::Lasting,
         awaited_rows: 0,
+        read_only: ReadOnlyMode::Off,
         successor: None,
     }
 }

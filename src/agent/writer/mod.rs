@@ -26,7 +26,7 @@ use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterS
 use protocol::types::cluster_topology::Member;
 use protocol::types::epoch::EpochHistory;
 use protocol::types::stall::WriterFault;
-use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
+use protocol::types::writer::{Candidacy, ProxyContact, ReadOnlyMode, WriterPhase, WriterStatus, WriterView};
 use serde_json::json;
 use tokio::sync::watch;
 
@@ -216,7 +216,7 @@ impl WriterElection {
         let (is_server_open, view) = (gate.is_open()?, if is_outside { None } else { gate.read_view()? });
         let is_lost_holder_closed = self.watch_lost_holder(view.as_ref())?;
         let (agent, has_marker) = (Arc::clone(&self.agent), self.marker.is_set());
-        self.set_view(view.as_ref());
+        self.set_view(view.as_ref(), gate);
         self.update_peer_histories(view.is_some(), has_marker);
         self.status.candidacy = self.candidacy(health, request.is_some()).filter(|_| view.is_some());
         let peers = view.as_ref().map(|view| self.poll_peers_if_needed(view, handover_reason)).unwrap_or_default();
@@ -232,6 +232,7 @@ impl WriterElection {
             handover_reason,
             requested_successor: own_successor.as_deref(),
             in_maintenance: handover_reason.is_some() && agent.is_in_maintenance(),
+            awaits_read_only: self.status.read_only == ReadOnlyMode::Requested,
             vacant_for: Duration::ZERO,
             lost_writer_delay: agent.member_config.timeouts.lost_writer.unwrap_or_default(),
             is_lost_holder_closed,
@@ -257,7 +258,11 @@ impl WriterElection {
                 return gate.set_event_scheduler(false);
             }
             WriterAction::HandOver { reason, successor } => {
-                let period = request.filter(|_| *reason == HandoverReason::Requested).map(|request| request.grace);
+                let period = match reason {
+                    HandoverReason::Requested => request.map(|request| request.grace),
+                    HandoverReason::ReadOnly => Some(agent.member_config.timeouts.drain_grace),
+                    _ => None,
+                };
                 let grace = grace.unwrap_or_else(|| SessionGrace::new(period));
                 self.status.successor.clone_from(successor);
                 agent.writer.handover().on_attempt(self.now());
@@ -266,8 +271,7 @@ impl WriterElection {
                 }
                 reason.to_string()
             }
-            WriterAction::Close if view.is_none() => "the member is outside the primary component".to_owned(),
-            WriterAction::Close => "the member does not hold the role".to_owned(),
+            WriterAction::Close => self.explain_closing(&facts).to_owned(),
             WriterAction::Claim { .. } => String::new(),
         };
         let result =
@@ -280,6 +284,17 @@ impl WriterElection {
         result
     }
 
+    fn explain_closing(&self, facts: &WriterFacts) -> &'static str {
+        let Some(view) = facts.view else { return "the member is outside the primary component" };
+        if !facts.has_marker || view.holder() != Some(facts.me) {
+            "the member does not hold the role"
+        } else if self.status.phase == WriterPhase::Open && self.config().single_writer && !view.is_read_only() {
+            "read_only was turned on in the server, which the agent undoes. To stop writes, run `galera-ctl read-only on`"
+        } else {
+            "the server was already closed"
+        }
+    }
+
     /// Returns whether the view has lost its holder, and that server is known to have closed.
     fn watch_lost_holder(&mut self, view: Option<&WriterView>) -> Result<bool> {
         let node = view.and_then(WriterView::lost_holder);
@@ -290,6 +305,9 @@ impl WriterElection {
     }
 
     fn stay_open(&self, gate: &mut ServerGate) -> Result<()> {
+        if self.status.read_only != ReadOnlyMode::Off && gate.is_suspended() {
+            return Ok(());
+        }
         let must_suspend = self.config().single_writer && self.agent.must_suspend_writes();
         match (gate.is_suspended(), must_suspend) {
             (false, false) => gate.set_event_scheduler(true),
@@ -327,18 +345,24 @@ impl WriterElection {
                 let is_won =
                     current.term() == claimed_view()?.term() + 1 && current.holder() == Some(&self.status.member);
                 ensure!(is_won, "another member claimed the role first");
-                self.set_view(Some(&current));
+                self.set_view(Some(&current), gate);
             }
             WriterStep::OpenServer => {
-                gate.open()?;
+                if self.status.read_only == ReadOnlyMode::Off {
+                    gate.open()?;
+                } else {
+                    gate.open_for_reads();
+                    self.status.read_only = ReadOnlyMode::InForce;
+                }
                 if self.status.successor.take().is_some() {
                     self.agent.writer.handover().on_attempt_failed(self.now());
                 }
                 self.set_phase(WriterPhase::Open);
                 let (term, record) = (claimed_view()?.term() + 1, claimed_view()?.record.clone());
                 let previous = record.map_or("none".into(), |record| record.holder.name);
+                let read_only = self.status.read_only == ReadOnlyMode::InForce;
                 self.agent.report(move |journal| {
-                    log::info("writer.opened", &[("term", &term), ("previous", &previous)]);
+                    log::info("writer.opened", &[("term", &term), ("previous", &previous), ("read_only", &read_only)]);
                     journal.record_event("writer.opened", json!({"term": term, "previous": previous}));
                 });
             }
@@ -389,7 +413,10 @@ impl WriterElection {
         }
     }
 
-    fn set_view(&mut self, view: Option<&WriterView>) {
+    fn set_view(&mut self, view: Option<&WriterView>, gate: &ServerGate) {
+        // Without proxies, all members accept writes whatever an earlier deployment has left in the record.
+        self.status.read_only =
+            self.status.read_only.next(view.filter(|_| self.config().single_writer), gate.is_suspended());
         (self.status.term, self.status.holder) =
             (view.map(WriterView::term), view.and_then(WriterView::holder).map(str::to_owned));
         if self.status.holder.as_ref() != Some(&self.status.member) {
@@ -447,6 +474,7 @@ impl WriterElection {
             time_since_login: sql::time_since_last_login(),
             is_draining,
             is_unreached: self.config().single_writer && self.status.proxy_contact == ProxyContact::LastinglyLost,
+            awaits_read_only: self.status.read_only == ReadOnlyMode::Requested,
         };
         self.agent.writer.handover().on_poll(&facts, self.now())
     }

@@ -39,8 +39,9 @@ const RECREATE_DELAY: Duration = Duration::from_secs(10);
 const RECORD_VERSION: u32 = 1;
 
 /// An arbitrator is the only node without an address for clients.
-const VIEW_QUERY: &str = "SELECT m.node_name, m.node_uuid, w.term, w.member, w.node_uuid, w.version, w.written_by \
-    FROM mysql.wsrep_cluster_members m LEFT JOIN mariadb_galera.writer w ON w.id = 1 WHERE m.node_incoming_address <> ''";
+const VIEW_QUERY: &str = "SELECT m.node_name, m.node_uuid, w.term, w.member, w.node_uuid, w.version, w.written_by, \
+    w.is_read_only FROM mysql.wsrep_cluster_members m LEFT JOIN mariadb_galera.writer w ON w.id = 1 \
+    WHERE m.node_incoming_address <> ''";
 
 /// One connection to one `mariadbd` process.
 ///
@@ -138,7 +139,7 @@ impl ServerGate {
                 self.execute(
                     "CREATE TABLE IF NOT EXISTS mariadb_galera.writer (id INT PRIMARY KEY, term BIGINT UNSIGNED NOT NULL, \
                      member VARCHAR(255) NOT NULL, node_uuid CHAR(36) NOT NULL, version INT UNSIGNED NOT NULL, \
-                     written_by VARCHAR(255) NOT NULL) ENGINE=InnoDB",
+                     written_by VARCHAR(255) NOT NULL, is_read_only BOOL NOT NULL DEFAULT 0) ENGINE=InnoDB",
                 )?;
                 parse_view(self.query(VIEW_QUERY)?).map(Some)
             }
@@ -177,6 +178,11 @@ impl ServerGate {
             self.execute("SET GLOBAL read_only = OFF")?;
         }
         self.set_event_scheduler(true)
+    }
+
+    /// Makes a closed server count as open and [suspended](Self::suspend).
+    pub(super) fn open_for_reads(&mut self) {
+        self.is_suspended = true;
     }
 
     /// Turns the scheduler on or off, unless it was so at the last [`Self::is_open`]. `mariadb-upgrade` turns it off.
@@ -355,18 +361,22 @@ fn server_error_code(error: &mysql::Error) -> Option<u16> {
 }
 
 /// A row of [`VIEW_QUERY`]. The columns of the record are null before the first election.
-type ViewRow = (String, String, Option<u64>, Option<String>, Option<String>, Option<u32>, Option<String>);
+type ViewRow = (String, String, Option<u64>, Option<String>, Option<String>, Option<u32>, Option<String>, Option<bool>);
 
 fn parse_view(rows: Vec<ViewRow>) -> Result<WriterView> {
     let mut view = WriterView { record: None, nodes: Vec::new() };
-    for (name, uuid, term, holder_name, holder_uuid, version, written_by) in rows {
+    for (name, uuid, term, holder_name, holder_uuid, version, written_by, is_read_only) in rows {
         if let Some((version, release)) = version.filter(|version| *version != RECORD_VERSION).zip(written_by) {
             let detail = format!("version {version} of the writer record instead of {RECORD_VERSION}");
             return Err(UnknownFormat { release, detail }.into());
         }
         view.nodes.push(ViewNode { name: instance_of(&name), uuid });
         let holder = holder_name.zip(holder_uuid).map(|(name, uuid)| ViewNode { name, uuid });
-        view.record = term.zip(holder).map(|(term, holder)| WriterRecord { term, holder });
+        view.record = term.zip(holder).map(|(term, holder)| WriterRecord {
+            term,
+            holder,
+            is_read_only: is_read_only == Some(true),
+        });
     }
     Ok(view)
 }

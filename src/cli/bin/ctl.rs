@@ -19,6 +19,7 @@ use crate::ctl::bootstrap::BootstrapArgs;
 use crate::ctl::check_data::CheckDataArgs;
 use crate::ctl::journal_events::EventsArgs;
 use crate::ctl::maintenance::MaintenanceArgs;
+use crate::ctl::read_only::ReadOnlySubcommand;
 use crate::ctl::rejoin::RejoinArgs;
 use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::repair::RepairArgs;
@@ -106,6 +107,14 @@ enum CtlSubcommand {
     /// Take this member out of client rotation, or put it back
     #[command(subcommand, after_help = examples(&[("Keep clients away from this member", "galera-ctl member out")]))]
     Member(MemberSubcommand),
+    /// Stop or resume the applications' writes
+    ///
+    /// Reads continue. The mode lasts through failovers, restarts and deploys. It needs proxies.
+    #[command(subcommand, after_help = examples(&[
+        ("Stop writes for a cutover", "galera-ctl read-only on"),
+        ("Resume them", "galera-ctl read-only off"),
+    ]))]
+    ReadOnly(ReadOnlySubcommand),
     /// Pause or resume automatic starts and recovery
     ///
     /// In maintenance mode, MariaDB is never started, restarted, recovered or bootstrapped automatically. Running
@@ -242,6 +251,7 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::Bootstrap(args) => args.run_on_member(config),
         CtlSubcommand::Maintenance(maintenance) => maintenance.run(&config),
         CtlSubcommand::Member(args) => args.run(&config),
+        CtlSubcommand::ReadOnly(args) => args.run(&config),
         CtlSubcommand::Switchover(args) => args.run(&config),
         CtlSubcommand::Restart(args) => args.run(&config),
         CtlSubcommand::Seqno(format) => local_status::print_seqno(&config, format.json),

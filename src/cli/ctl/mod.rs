@@ -14,6 +14,7 @@ pub mod check_data_errand;
 pub mod journal_events;
 pub mod local_status;
 pub mod maintenance;
+pub mod read_only;
 pub mod rejoin;
 pub mod report;
 pub mod rolling;

@@ -13,7 +13,7 @@ use protocol::shell_commands::BOOTSTRAP_COMMAND;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::join_names;
 use protocol::types::observation::{Observation, PeerStatus};
-use protocol::types::writer::ProxyContact;
+use protocol::types::writer::{ProxyContact, ReadOnlyMode};
 use serde::Serialize;
 
 use super::StatusPage;
@@ -45,7 +45,7 @@ pub struct ClusterOverview {
     pub failures_tolerated: Option<usize>,
     /// The only member that accepts application writes.
     pub writer: Option<String>,
-    /// What keeps clients from the writer, if there is one.
+    /// What keeps clients from writing, although there is a writer.
     pub writer_note: Option<String>,
     /// One-line summary of the cluster's backups and recovery window.
     pub backups: String,
@@ -237,7 +237,14 @@ pub(crate) fn observations(peers: &[PeerStatus]) -> impl Iterator<Item = &Observ
 
 fn explain_unused_writer(peers: &[PeerStatus]) -> Option<String> {
     let writer = observations(peers).filter(|o| o.is_writer()).find_map(|o| o.writer.as_ref())?;
-    (writer.proxy_contact == ProxyContact::LastinglyLost).then(|| format!("no proxy reaches {}", writer.member))
+    let read_only = match writer.read_only {
+        ReadOnlyMode::Off => None,
+        ReadOnlyMode::Requested => Some("becoming READ-ONLY, but applications can still write"),
+        ReadOnlyMode::InForce => Some("READ-ONLY until you run `galera-ctl read-only off`"),
+    };
+    let unreached =
+        (writer.proxy_contact == ProxyContact::LastinglyLost).then(|| format!("no proxy reaches {}", writer.member));
+    read_only.map(str::to_owned).into_iter().chain(unreached).reduce(|first, second| format!("{first}; {second}"))
 }
 
 fn can_serve(observation: &Observation) -> bool {

@@ -18,7 +18,7 @@ use crate::random::random_uuid;
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for a handover after the grace period for open transactions.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(20);
+pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay before the first progress message while the next writer catches up. Any member of a busy cluster lags briefly.
 const LAG_REPORT_DELAY: Duration = Duration::from_secs(1);
 const LAG_REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -154,7 +154,7 @@ pub fn is_writer(config: &MemberConfig, member: &Member) -> bool {
 }
 
 /// Returns the statuses of the members whose agents answer.
-fn fetch_statuses(config: &MemberConfig, members: &[&Member]) -> Vec<WriterStatus> {
+pub fn fetch_statuses(config: &MemberConfig, members: &[&Member]) -> Vec<WriterStatus> {
     let client = AgentClient::from_config(config).with_connection_reuse();
     let responses = client.get_from_all::<WriterStatusResponse>(members, routes::WRITER);
     responses.into_iter().flatten().map(|response| response.status).collect()

@@ -11,6 +11,8 @@ pub struct WriterRecord {
     /// Increases by one each time a server opens. The first term is 1.
     pub term: u64,
     pub holder: ViewNode,
+    /// Set by `galera-ctl read-only`. A claim keeps it.
+    pub is_read_only: bool,
 }
 
 /// A server in a Galera view. A restarted server has the same name, but another UUID.
@@ -34,6 +36,10 @@ impl WriterView {
     /// Returns the record's term, or 0 if there is no record.
     pub fn term(&self) -> u64 {
         self.record.as_ref().map_or(0, |record| record.term)
+    }
+
+    pub fn is_read_only(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| record.is_read_only)
     }
 
     /// Returns the member that made the last claim, unless its server has left the view.
@@ -66,6 +72,30 @@ pub enum WriterPhase {
     Open,
     /// The server may still accept writes, but the proxies hold new clients.
     Closing,
+}
+
+/// How far a member has followed [`WriterRecord::is_read_only`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReadOnlyMode {
+    #[default]
+    Off,
+    /// The record asks for the mode. A writer in this state can still commit.
+    Requested,
+    /// The member has claimed the role since the request, and has accepted no application write.
+    InForce,
+}
+
+impl ReadOnlyMode {
+    /// Returns the mode after a poll. Only a claim puts it in force, because `read_only` alone does not stop the commits
+    /// that Galera is already replicating.
+    pub fn next(self, view: Option<&WriterView>, has_stayed_read_only: bool) -> ReadOnlyMode {
+        match self {
+            _ if !view.is_some_and(WriterView::is_read_only) => ReadOnlyMode::Off,
+            ReadOnlyMode::InForce if has_stayed_read_only => ReadOnlyMode::InForce,
+            _ => ReadOnlyMode::Requested,
+        }
+    }
 }
 
 /// Whether any proxy reaches a member. A state counts as lasting after
@@ -118,10 +148,11 @@ pub struct WriterStatus {
     pub successor: Option<String>,
     /// Approximate number of changed rows in the large transactions for which the handover waits.
     pub awaited_rows: u64,
+    pub read_only: ReadOnlyMode,
 }
 
 impl WriterStatus {
-    /// Returns whether the member is the writer: its server accepts application writes.
+    /// Returns whether the member is the writer. Its server accepts application writes, except in read-only mode.
     pub fn is_open(&self) -> bool {
         self.phase == WriterPhase::Open
     }

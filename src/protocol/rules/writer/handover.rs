@@ -29,6 +29,8 @@ pub struct HandoverFacts<'a> {
     pub is_draining: bool,
     /// Whether the deployment has proxies, and the contact with them is lastingly lost.
     pub is_unreached: bool,
+    /// See [`WriterFacts::awaits_read_only`](super::WriterFacts::awaits_read_only).
+    pub awaits_read_only: bool,
 }
 
 /// The handovers of the local member over time. All times are offsets from the same starting instant.
@@ -71,8 +73,10 @@ impl HandoverTracker {
             Some(HandoverReason::Requested)
         } else if self.unhealthy_since.is_some_and(|since| now >= since + delay) {
             Some(HandoverReason::Unhealthy)
+        } else if facts.is_unreached {
+            Some(HandoverReason::Unreached)
         } else {
-            facts.is_unreached.then_some(HandoverReason::Unreached)
+            facts.awaits_read_only.then_some(HandoverReason::ReadOnly)
         }
     }
 
@@ -130,7 +134,14 @@ mod tests {
     }
 
     fn writer(health: &MemberHealth) -> HandoverFacts<'_> {
-        HandoverFacts { holds_role: true, health, time_since_login: None, is_draining: false, is_unreached: false }
+        HandoverFacts {
+            holds_role: true,
+            health,
+            time_since_login: None,
+            is_draining: false,
+            is_unreached: false,
+            awaits_read_only: false,
+        }
     }
 
     fn unreached() -> HandoverFacts<'static> {
@@ -153,6 +164,12 @@ mod tests {
             (writer(&DONOR), Some((1, Unhealthy)), None, "a donor"),
             (writer(&STOPPING), Some((0, Stopping)), None, "a stop"),
             (HandoverFacts { is_draining: true, ..unreached() }, Some((0, Requested)), None, "a switchover"),
+            (
+                HandoverFacts { awaits_read_only: true, ..writer(&SERVING) },
+                Some((0, HandoverReason::ReadOnly)),
+                None,
+                "read-only",
+            ),
             (HandoverFacts { holds_role: false, ..unreached() }, Some((0, Unreached)), None, "a standby"),
         ];
         check_all_rows(rows, |(facts, begins, overdue_at, case)| {

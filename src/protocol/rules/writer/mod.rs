@@ -42,6 +42,8 @@ pub enum HandoverReason {
     Unhealthy,
     /// no proxy reaches the member
     Unreached,
+    /// read-only mode was requested
+    ReadOnly,
 }
 
 impl From<WriterFault> for HandoverReason {
@@ -69,6 +71,8 @@ pub struct WriterFacts<'a> {
     /// The successor that a switchover has named.
     pub requested_successor: Option<&'a str>,
     pub in_maintenance: bool,
+    /// Whether the record asks for read-only mode, and it is not in force on this member.
+    pub awaits_read_only: bool,
     /// Time for which [`is_vacant`] has been true.
     pub vacant_for: Duration,
     /// Time for which a holder that has left the view may still answer reads.
@@ -105,6 +109,7 @@ pub enum WriterStep {
     CompareAndSet,
     /// Apply every earlier commit, and fail unless the record then names this server.
     ConfirmClaim,
+    /// Take clients. If the confirmed record asks for read-only mode, keep refusing their writes.
     OpenServer,
     /// End all application sessions and scheduled events, wait for the commits that they have begun, and refuse further
     /// writes.
@@ -157,17 +162,24 @@ pub fn is_vacant(facts: &WriterFacts) -> bool {
 }
 
 /// A writer keeps its role unless it has a reason to leave and a successor that is better in that respect. The role
-/// therefore does not move back when the old writer recovers.
+/// therefore does not move back when the old writer recovers. To become read-only, it closes and claims the role again.
 fn decide_as_writer(facts: &WriterFacts, view: &WriterView) -> WriterAction {
-    let is_automatic = |reason| matches!(reason, HandoverReason::Unhealthy | HandoverReason::Unreached);
-    let Some(reason) = facts.handover_reason.filter(|reason| !(facts.in_maintenance && is_automatic(*reason))) else {
-        return WriterAction::StayOpen;
+    let Some(reason) = facts.handover_reason else { return WriterAction::StayOpen };
+    let may_move = match reason {
+        HandoverReason::Stopping | HandoverReason::Requested => true,
+        HandoverReason::Unhealthy | HandoverReason::Unreached => !facts.in_maintenance,
+        HandoverReason::ReadOnly => false,
     };
     let named = facts.requested_successor.filter(|_| reason == HandoverReason::Requested);
     let is_successor = |peer: &&WriterStatus| can_succeed(peer, reason) && named.is_none_or(|name| name == peer.member);
-    match peers_in_view(facts, view).filter(is_successor).min_by_key(|peer| (peer.candidacy, &peer.member)) {
-        None if reason != HandoverReason::Stopping => WriterAction::StayOpen,
-        successor => WriterAction::HandOver { reason, successor: successor.map(|peer| peer.member.clone()) },
+    let best = peers_in_view(facts, view).filter(is_successor).min_by_key(|peer| (peer.candidacy, &peer.member));
+    let successor = best.filter(|_| may_move).map(|peer| peer.member.clone());
+    if successor.is_some() || reason == HandoverReason::Stopping {
+        WriterAction::HandOver { reason, successor }
+    } else if facts.awaits_read_only {
+        WriterAction::HandOver { reason: HandoverReason::ReadOnly, successor: None }
+    } else {
+        WriterAction::StayOpen
     }
 }
 

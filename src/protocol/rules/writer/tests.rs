@@ -11,7 +11,7 @@ const CLAIM: WriterAction = WriterAction::Claim { previous_term: 7 };
 
 /// Returns a view of these members in which `holder` made the claim of term 7.
 fn view(holder: u32, members: &[u32]) -> WriterView {
-    let record = Some(WriterRecord { term: 7, holder: view_node(holder) });
+    let record = Some(WriterRecord { term: 7, holder: view_node(holder), is_read_only: false });
     WriterView { record, nodes: members.iter().copied().map(view_node).collect() }
 }
 
@@ -39,6 +39,7 @@ fn standby<'a>(view: &'a WriterView, peers: &'a [WriterStatus]) -> WriterFacts<'
         handover_reason: None,
         requested_successor: None,
         in_maintenance: false,
+        awaits_read_only: false,
         vacant_for: Duration::ZERO,
         lost_writer_delay: Duration::ZERO,
         is_lost_holder_closed: false,
@@ -168,5 +169,45 @@ fn writer_hands_over_only_to_a_member_that_ends_the_reason() {
         let writer = WriterFacts { has_marker: true, is_server_open: true, ..standby(&view, &peers) };
         let facts = WriterFacts { handover_reason, requested_successor, in_maintenance, ..writer };
         assert_eq!(decide_writer_action(&facts), expected, "{facts:?}");
+    });
+}
+
+#[test]
+fn writer_closes_for_read_only_mode_unless_it_hands_over_anyway() {
+    use HandoverReason::{ReadOnly, Requested, Unreached};
+    let hand_over = |reason, name: Option<&str>| WriterAction::HandOver { reason, successor: name.map(str::to_owned) };
+    let rows = [
+        (Some(ReadOnly), true, false, hand_over(ReadOnly, None), "the role stays"),
+        (Some(ReadOnly), true, true, hand_over(ReadOnly, None), "maintenance mode"),
+        (Some(Requested), true, false, hand_over(Requested, Some("mysql/0")), "a switchover"),
+        (Some(Unreached), true, true, hand_over(ReadOnly, None), "a refused handover"),
+        (Some(ReadOnly), false, false, WriterAction::StayOpen, "a withdrawn request"),
+        (None, true, false, WriterAction::StayOpen, "the delay after a failed attempt"),
+    ];
+    let (view, peers) = (view(1, &[0, 1]), [closed(0)]);
+    check_all_rows(rows, |(handover_reason, awaits_read_only, in_maintenance, expected, case)| {
+        let writer = WriterFacts { has_marker: true, is_server_open: true, ..standby(&view, &peers) };
+        let facts = WriterFacts { handover_reason, awaits_read_only, in_maintenance, ..writer };
+        assert_eq!(decide_writer_action(&facts), expected, "{case}");
+    });
+}
+
+#[test]
+fn read_only_mode_stays_in_force_only_while_the_server_stays_read_only() {
+    use crate::types::writer::ReadOnlyMode::{InForce, Off, Requested};
+    let rows = [
+        (Off, true, true, Requested, "a writer that a full disk has suspended"),
+        (Requested, true, true, Requested, "no claim yet"),
+        (InForce, true, true, InForce, "no change"),
+        (InForce, true, false, Requested, "read_only was turned off manually"),
+        (InForce, false, true, Off, "the request was withdrawn"),
+    ];
+    check_all_rows(rows, |(mode, is_read_only, has_stayed_read_only, expected, case)| {
+        let record = Some(WriterRecord { term: 7, holder: view_node(1), is_read_only });
+        assert_eq!(
+            mode.next(Some(&WriterView { record, nodes: Vec::new() }), has_stayed_read_only),
+            expected,
+            "{case}"
+        );
     });
 }

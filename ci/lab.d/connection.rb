@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require 'fiddle'
+require 'io/wait'
 require 'mysql2'
 require_relative 'command'
 
@@ -31,6 +32,9 @@ class Lab
     rescue Mysql2::Error => e
       raise Lost, summarize(e)
     end
+
+    # Waits until the server closes this idle connection. Returns nil after `limit` seconds.
+    def wait_for_disconnect(limit) = IO.for_fd(@client.socket, autoclose: false).wait_readable(limit)
 
     def close = @client.close
 

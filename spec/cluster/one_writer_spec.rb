@@ -135,7 +135,8 @@ RSpec.describe 'the single writer', type: :cluster do
         end
       end
     end
-    6.times { expect(ctl(current_writer, 'switchover', limit: 200)).to be_ok }
+    restarts = start_modes_during { 6.times { expect(ctl(current_writer, 'switchover', limit: 200)).to be_ok } }
+    expect(restarts).to eq([])
     is_done = true
     migration.join
     columns = lab.members.map { |member| rows(member, "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.accounts; SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = 'ledger' ORDER BY 1, 2") }

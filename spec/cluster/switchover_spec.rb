@@ -62,6 +62,21 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(writers).not_to include(from)
   end
 
+  it 'ends an idle session before those with a lock or a transaction' do
+    current_writer
+    rows(0, 'CREATE TABLE IF NOT EXISTS ledger.locked (id INT PRIMARY KEY)')
+    statements = { idle: ['DO 1'], named_lock: ["DO GET_LOCK('job', 0)"], table_lock: ['LOCK TABLES ledger.locked READ'],
+                   transaction: ['BEGIN', "INSERT INTO ledger.entries VALUES ('never committed')"] }
+    watchers = statements.transform_values do |sql|
+      session = connect('proxy/0').tap { |it| it.query(*sql) }
+      Thread.new { session.wait_for_disconnect(200) && Time.now }
+    end
+    expect(run_ctl(0, *%w[switchover --wait 1s])).to match([0, /The writer is/])
+    ended_at = watchers.transform_values(&:value)
+    # The open transaction delays the closing by a second.
+    expect(ended_at.except(:idle).values).to all(be > ended_at[:idle] + 0.2)
+  end
+
   it 'keeps serving while all members are draining, and draining expires automatically' do
     writer = current_writer
     [*(lab.members - [writer]), writer].each do |member|

@@ -387,8 +387,8 @@ impl WriterElection {
         let now = self.now();
         let sample = grace.is_sample_due(now).then(|| gate.sample_sessions()).transpose()?;
         let state = sample.map(|sample| grace.on_sample(&sample, now));
-        if let Some(GraceState::Running { overdue }) = &state {
-            gate.kill_sessions(overdue.iter().copied())?;
+        if let Some(GraceState::Running { to_kill }) = &state {
+            gate.kill_sessions(to_kill.iter().copied())?;
         }
         self.status.awaited_rows = grace.awaited_rows();
         if grace.holds_new_clients() && self.status.phase == WriterPhase::Open {

@@ -11,7 +11,7 @@ use host::sql::{self, LossyUtf8Column, quote_literal, to_readable_error};
 use mysql::Conn;
 use mysql::prelude::{FromRow, Queryable};
 use protocol::compatibility::{RELEASE, UnknownFormat};
-use protocol::rules::writer::grace::{OpenTransaction, SessionSample};
+use protocol::rules::writer::grace::{MetadataLock, OpenTransaction, SAMPLE_INTERVAL, SessionSample};
 use protocol::types::observation::SqlProbe;
 use protocol::types::server_process::ProcessId;
 use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
@@ -29,7 +29,7 @@ pub(crate) const HANG_TIMEOUT: Duration = STATEMENT_TIMEOUT.saturating_mul(2);
 const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Time after which sessions that have not ended fail the attempt to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// See `SAMPLE_INTERVAL` in [`protocol::rules::writer::grace`].
+/// See [`SAMPLE_INTERVAL`].
 const ROLLBACK_CHECK_INTERVAL: Duration = Duration::from_millis(150);
 /// Time for which a dropped record table stays missing. A dump that is being loaded creates the table itself and then
 /// locks it, which would deadlock with a concurrent `CREATE TABLE`.
@@ -58,6 +58,8 @@ pub(crate) struct ServerGate {
     is_suspended: bool,
     /// When the record table was last read; `None` if it never was.
     record_read_at: Option<Instant>,
+    /// The last list of open transactions, and when it was read.
+    transactions: Option<(Instant, Vec<OpenTransaction>)>,
     is_broken: bool,
 }
 
@@ -80,6 +82,7 @@ impl ServerGate {
             is_scheduler_on: false,
             is_suspended: false,
             record_read_at: None,
+            transactions: None,
             is_broken: false,
         };
         gate.execute("SET SESSION lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;
@@ -320,6 +323,22 @@ impl ServerGate {
         if !self.single_writer {
             return Ok(SessionSample::default());
         }
+        // The locks come last, so that a session is killed as soon as possible after it was seen without one.
+        Ok(SessionSample {
+            admin_user: self.admin_user.clone(),
+            transactions: self.list_transactions()?,
+            schema_change_count: self.count_schema_changes()?,
+            sessions: self.list_sessions()?,
+            locks: self.list_locks()?,
+        })
+    }
+
+    /// Returns a list that is at most [`SAMPLE_INTERVAL`] old.
+    fn list_transactions(&mut self) -> Result<Vec<OpenTransaction>> {
+        if let Some((_, known)) = self.transactions.as_ref().filter(|(at, _)| at.elapsed() < SAMPLE_INTERVAL) {
+            return Ok(known.clone());
+        }
+        let read_at = Instant::now();
         let rows: Vec<(u64, u64, LossyUtf8Column, bool, u64)> = self.query(
             "SELECT trx_mysql_thread_id, trx_id, CAST(trx_started AS CHAR), trx_started < NOW() - INTERVAL 1 SECOND, \
              trx_rows_modified FROM information_schema.INNODB_TRX",
@@ -331,21 +350,30 @@ impl ServerGate {
             is_old,
             changed_rows,
         };
-        Ok(SessionSample {
-            admin_user: self.admin_user.clone(),
-            transactions: rows.into_iter().map(to_transaction).collect(),
-            sessions: self.list_sessions()?,
-            table_lock_holders: self.list_table_lock_holders()?,
-        })
+        let transactions: Vec<_> = rows.into_iter().map(to_transaction).collect();
+        self.transactions = Some((read_at, transactions.clone()));
+        Ok(transactions)
     }
 
-    fn list_table_lock_holders(&mut self) -> Result<Vec<u64>> {
+    fn count_schema_changes(&mut self) -> Result<u64> {
+        let counters: Vec<(String, u64)> = self.query(
+            "SHOW GLOBAL STATUS WHERE Variable_name RLIKE \
+             '^Com_(alter|create|drop|rename|truncate|grant|revoke|optimize|analyze|repair)(?!_temporary)'",
+        )?;
+        Ok(counters.iter().map(|(_, count)| count).sum())
+    }
+
+    fn list_locks(&mut self) -> Result<Option<Vec<MetadataLock>>> {
         let query =
-            "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_NO_READ_WRITE'";
+            "SELECT THREAD_ID, LOCK_MODE = 'MDL_SHARED_NO_READ_WRITE' FROM information_schema.METADATA_LOCK_INFO";
+        let to_lock = |(session_id, blocks): (u64, Option<bool>)| MetadataLock {
+            session_id,
+            blocks_read_only: blocks == Some(true),
+        };
         match self.try_query(query) {
             // An operator's `plugin_load` unloads the plugin. A table lock then fails the closing instead of delaying it.
-            Err(error) if server_error_code(&error) == Some(ER_UNKNOWN_TABLE) => Ok(Vec::new()),
-            result => result.map_err(to_readable_error),
+            Err(error) if server_error_code(&error) == Some(ER_UNKNOWN_TABLE) => Ok(None),
+            result => Ok(Some(result.map_err(to_readable_error)?.into_iter().map(to_lock).collect())),
         }
     }
 }

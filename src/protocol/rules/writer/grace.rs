@@ -3,7 +3,9 @@
 //! 1. The writer serves as usual, until the transactions that were open at the start have ended. A long transaction
 //!    therefore delays the handover, but no other client. This part also outlasts whatever would keep the server from
 //!    becoming read-only: the rollback of a large transaction, and sessions that cannot be ended.
-//! 2. The proxies hold new clients, until the transactions that were open by then have ended, or for `LAST_PART`.
+//! 2. The proxies hold new clients, until the transactions that were open by then have ended, or for `LAST_PART`. A
+//!    planned handover meanwhile ends each session as soon as it is idle, which a pool that tests its connections hides
+//!    from the application.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,8 +14,10 @@ use galera::processlist::ProcesslistSession;
 
 /// InnoDB refreshes `INNODB_TRX` only after it has not been read for 100 ms. One interval also lets the proxies notice
 /// the handover, and short sessions disconnect.
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(105);
+pub const SAMPLE_INTERVAL: Duration = Duration::from_millis(105);
 const LAST_PART: Duration = Duration::from_secs(1);
+/// A kill takes a fraction of a millisecond, in which the sessions after it in the sample can become busy.
+const MAX_IDLE_KILLS_PER_SAMPLE: usize = 20;
 /// Number of changed rows from which a rollback would noticeably extend the clients' pause.
 const LARGE_TRANSACTION_ROWS: u64 = 10_000;
 
@@ -37,8 +41,18 @@ pub struct SessionSample {
     pub admin_user: String,
     pub sessions: Vec<ProcesslistSession>,
     pub transactions: Vec<OpenTransaction>,
-    /// IDs of the sessions that hold `LOCK TABLES ... WRITE`, which blocks `read_only`.
-    pub table_lock_holders: Vec<u64>,
+    /// `None` if the server does not list them.
+    pub locks: Option<Vec<MetadataLock>>,
+    /// Number of statements in total order that the server's clients have begun.
+    pub schema_change_count: u64,
+}
+
+/// A row of `information_schema.METADATA_LOCK_INFO`: a `GET_LOCK`, a table lock, or a table that a transaction has used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MetadataLock {
+    pub session_id: u64,
+    /// Whether it is from `LOCK TABLES ... WRITE`.
+    pub blocks_read_only: bool,
 }
 
 /// Identifies a transaction by its session, its InnoDB ID and its start time.
@@ -71,6 +85,24 @@ impl SessionSample {
             .collect()
     }
 
+    /// Returns the application sessions that have not been killed.
+    fn live_applications(&self) -> impl Iterator<Item = &ProcesslistSession> {
+        self.sessions.iter().filter(|session| session.is_application(&self.admin_user) && !session.is_killed())
+    }
+
+    /// Returns some sessions that lose nothing if they end now. A transaction cannot be seen before it has used a table.
+    fn idle_sessions(&self) -> Vec<u64> {
+        let Some(locks) = &self.locks else { return Vec::new() };
+        // The list of transactions can be one interval old, so it only adds the snapshots that outlast their locks.
+        let in_snapshot = self.transactions.iter().filter(|t| t.is_old).map(|t| t.session_id);
+        let busy: BTreeSet<u64> = locks.iter().map(|lock| lock.session_id).chain(in_snapshot).collect();
+        let mut idle: Vec<_> =
+            self.live_applications().filter(|s| s.command == "Sleep" && !busy.contains(&s.id)).collect();
+        // A session that was used recently is the most likely to be in use at the closing.
+        idle.sort_by_key(|session| session.seconds);
+        idle.iter().take(MAX_IDLE_KILLS_PER_SAMPLE).map(|session| session.id).collect()
+    }
+
     fn classify(&self, session: &ProcesslistSession) -> Option<Blocker> {
         let is_application = session.is_application(&self.admin_user);
         if !is_application && !session.is_local_administrator(&self.admin_user) {
@@ -83,7 +115,8 @@ impl SessionSample {
         if is_long && session.may_be_in_total_order() {
             Some(Blocker::Unkillable)
         } else if !is_application {
-            (is_long_write || self.table_lock_holders.contains(&session.id)).then_some(Blocker::Administrator)
+            let locks_table = self.locks.iter().flatten().any(|l| l.session_id == session.id && l.blocks_read_only);
+            (is_long_write || locks_table).then_some(Blocker::Administrator)
         } else if changed_rows >= LARGE_TRANSACTION_ROWS {
             Some(Blocker::LargeTransaction { changed_rows })
         } else {
@@ -94,9 +127,9 @@ impl SessionSample {
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum GraceState {
-    /// The sessions with these IDs must be killed, because they have had their time and would delay the closing.
+    /// The sessions with these IDs must be killed, because they are idle, or have had their time and would delay the closing.
     Running {
-        overdue: Vec<u64>,
+        to_kill: Vec<u64>,
     },
     Ended,
 }
@@ -107,6 +140,8 @@ pub struct SessionGrace {
     /// `None` unless a switchover requested the handover. Clients may then be without service, so no session is spared.
     first_part: Option<Duration>,
     holds_new_clients: bool,
+    /// The count of schema changes at the start; `None` if this handover does not end idle sessions.
+    schema_change_count: Option<u64>,
     awaited_rows: u64,
     current_part: Option<GracePart>,
 }
@@ -120,7 +155,13 @@ struct GracePart {
 
 impl SessionGrace {
     pub fn new(first_part: Option<Duration>) -> SessionGrace {
-        SessionGrace { first_part, holds_new_clients: false, awaited_rows: 0, current_part: None }
+        SessionGrace {
+            first_part,
+            holds_new_clients: false,
+            schema_change_count: None,
+            awaited_rows: 0,
+            current_part: None,
+        }
     }
 
     pub fn holds_new_clients(&self) -> bool {
@@ -133,17 +174,35 @@ impl SessionGrace {
     }
 
     pub fn is_sample_due(&self, now: Duration) -> bool {
-        self.current_part.as_ref().is_none_or(|part| now >= part.sampled_at + SAMPLE_INTERVAL)
+        self.ends_idle_sessions()
+            || self.current_part.as_ref().is_none_or(|part| now >= part.sampled_at + SAMPLE_INTERVAL)
+    }
+
+    fn ends_idle_sessions(&self) -> bool {
+        self.holds_new_clients && self.schema_change_count.is_some()
+    }
+
+    /// A session that is listed as idle can begin a schema change before the kill arrives. That change would fail on this
+    /// member only, and remove it. So the sign of a running migration leaves all sessions to the closing, which is safe.
+    fn watch_schema_changes(&mut self, sample: &SessionSample) {
+        if self.current_part.is_none() {
+            self.schema_change_count = self.first_part.map(|_| sample.schema_change_count);
+        }
+        let is_running = sample.sessions.iter().any(ProcesslistSession::is_ddl);
+        self.schema_change_count
+            .take_if(|count| is_running || *count != sample.schema_change_count || sample.locks.is_none());
     }
 
     pub fn on_sample(&mut self, sample: &SessionSample, now: Duration) -> GraceState {
-        let open = sample.application_transactions();
+        self.watch_schema_changes(sample);
+        let (open, ends_idle_sessions) = (sample.application_transactions(), self.ends_idle_sessions());
         let new_part = || GracePart { started_at: now, sampled_at: now, awaited: open.clone() };
         let part = self.current_part.get_or_insert_with(new_part);
         part.awaited.retain(|key| open.contains(key));
         part.sampled_at = now;
         let limit = if self.holds_new_clients { LAST_PART } else { self.first_part.unwrap_or_default() };
-        let has_time = now.saturating_sub(part.started_at) < limit;
+        let elapsed = now.saturating_sub(part.started_at);
+        let has_time = elapsed < limit;
         let sessions = sample.sessions.iter().filter(|_| !self.holds_new_clients);
         let blockers: Vec<(u64, Blocker)> = sessions.filter_map(|s| Some((s.id, sample.classify(s)?))).collect();
         let rows = |(_, blocker): &(u64, Blocker)| match blocker {
@@ -156,13 +215,18 @@ impl SessionGrace {
             Blocker::Administrator => self.first_part.is_none(),
             Blocker::Unkillable => false,
         };
-        let awaits_transactions = has_time && !part.awaited.is_empty();
-        if awaits_transactions || !blockers.is_empty() {
-            return GraceState::Running { overdue: blockers.iter().filter(is_overdue).map(|(id, _)| *id).collect() };
+        // A session that has been in one statement or lock for a second is not about to become idle.
+        let awaits_idleness = ends_idle_sessions && sample.live_applications().any(|session| session.seconds == 0);
+        // In the first part, this time lets a migration show itself.
+        let is_too_early = elapsed < SAMPLE_INTERVAL;
+        let is_waiting = has_time && (is_too_early || awaits_idleness || !part.awaited.is_empty());
+        if is_waiting || !blockers.is_empty() {
+            let overdue = blockers.iter().filter(is_overdue).map(|(id, _)| *id).collect();
+            return GraceState::Running { to_kill: if ends_idle_sessions { sample.idle_sessions() } else { overdue } };
         }
         if !self.holds_new_clients {
             (self.holds_new_clients, self.current_part) = (true, Some(new_part()));
-            return GraceState::Running { overdue: Vec::new() };
+            return GraceState::Running { to_kill: Vec::new() };
         }
         GraceState::Ended
     }
@@ -183,7 +247,7 @@ mod tests {
             admin_user: "vcap".into(),
             sessions: vec![session],
             transactions: transaction.map(open).into_iter().collect(),
-            table_lock_holders: Vec::new(),
+            ..SessionSample::default()
         }
     }
 
@@ -192,7 +256,10 @@ mod tests {
     }
 
     fn import() -> SessionSample {
-        SessionSample { table_lock_holders: vec![7], ..running("vcap", "", None) }
+        SessionSample {
+            locks: Some(vec![MetadataLock { session_id: 7, blocks_read_only: true }]),
+            ..running("vcap", "", None)
+        }
     }
 
     #[test]
@@ -205,7 +272,7 @@ mod tests {
         check_all_rows(rows, |(sample, overdue)| {
             let mut grace = SessionGrace::new(None);
             let state = grace.on_sample(&sample, Duration::ZERO);
-            assert_eq!((state, grace.holds_new_clients()), (GraceState::Running { overdue }, false));
+            assert_eq!((state, grace.holds_new_clients()), (GraceState::Running { to_kill: overdue }, false));
         });
     }
 
@@ -219,14 +286,14 @@ mod tests {
         };
         // Each row gives the samples, taken every 200 ms.
         let rows: [(SampleAt, _, _, _, _); 11] = [
-            (|_| None, 0..0, 0, 1, "no transaction"),
+            (|_| None, 0..0, 1, 2, "no transaction"),
             (|at| Some(small(at + 1)), 0..0, 1, 2, "short transactions without a pause"),
             (|at| (at < 4).then(|| small(1)), 0..0, 4, 5, "a transaction that ends in time"),
             (|_| Some(small(1)), 0..0, 10, 15, "a transaction that does not end"),
             (|_| Some(running("app", "CREATE TABLE t SELECT 1", Some((1, 1)))), 0..0, 10, 15, "a slow copy"),
             (|at| (at < 20).then(|| running("app", "", Some((1, 50_000)))), 10..20, 20, 21, "a large transaction"),
             (|at| (at < 20).then(|| running("vcap", "UPDATE t", Some((1, 1)))), 0..0, 20, 21, "galera-ctl sql"),
-            (|_| Some(running("vcap", "", Some((1, 1)))), 0..0, 0, 1, "an idle administrator"),
+            (|_| Some(running("vcap", "", Some((1, 1)))), 0..0, 1, 2, "an idle administrator"),
             (|at| (at < 20).then(import), 0..0, 20, 21, "an import"),
             (|at| (at < 20).then(|| running("app", "ALTER TABLE t", None)), 0..0, 20, 21, "a schema change"),
             (committing, 0..0, 20, 21, "a commit under flow control"),
@@ -235,13 +302,61 @@ mod tests {
             let mut grace = SessionGrace::new(Some(Duration::from_secs(2)));
             for at in 0..=ended_at {
                 let state = grace.on_sample(&sample_at(at).unwrap_or_default(), Duration::from_millis(200 * at));
-                let is_killed = state == GraceState::Running { overdue: vec![7] };
+                let is_killed = state == GraceState::Running { to_kill: vec![7] };
                 assert_eq!(
                     (is_killed, grace.holds_new_clients(), state == GraceState::Ended),
                     (killed_in.contains(&at), at >= held_from, at == ended_at),
                     "{case}"
                 );
             }
+        });
+    }
+
+    /// Returns a sample in which the application's session 7 has just entered the state `command`.
+    fn pooled(command: &str, has_lock: bool) -> SessionSample {
+        let mut sample = running("app", "", None);
+        (sample.sessions[0].command, sample.sessions[0].seconds) = (command.into(), 0);
+        sample.locks =
+            Some(has_lock.then_some(MetadataLock { session_id: 7, blocks_read_only: false }).into_iter().collect());
+        sample
+    }
+
+    #[test]
+    fn planned_handover_ends_each_session_once_it_is_idle() {
+        type SampleAt = fn(u64) -> SessionSample;
+        let lasting_lock: SampleAt = |_| {
+            let mut sample = pooled("Sleep", true);
+            sample.sessions[0].seconds = 5;
+            sample
+        };
+        let snapshot = |_| {
+            let transactions = vec![OpenTransaction { session_id: 7, is_old: true, ..Default::default() }];
+            SessionSample { transactions, ..pooled("Sleep", false) }
+        };
+        let migration: SampleAt = |at| SessionSample { schema_change_count: at.min(1), ..pooled("Sleep", false) };
+        let planned = Some(Duration::from_millis(150));
+        // Each row gives the samples, taken every 50 ms. A planned handover holds new clients from sample 3.
+        let rows: [(SampleAt, _, _, _, _); 9] = [
+            (|_| pooled("Sleep", false), planned, Some(4), 6, "idle"),
+            (|at| pooled(if at < 9 { "Query" } else { "Sleep" }, false), planned, Some(9), 10, "a statement"),
+            (|at| pooled("Sleep", at < 9), planned, Some(9), 10, "between the statements of a transaction"),
+            (|_| pooled("Query", true), planned, None, 23, "never idle"),
+            (lasting_lock, planned, None, 6, "GET_LOCK or LOCK TABLES"),
+            (snapshot, planned, None, 23, "a dump between two tables"),
+            (migration, planned, None, 6, "a migration"),
+            (|_| SessionSample { locks: None, ..pooled("Sleep", false) }, planned, None, 6, "no list of locks"),
+            (|_| pooled("Sleep", false), None, None, 3, "a failover"),
+        ];
+        check_all_rows(rows, |(sample_at, first_part, expected_kill, expected_end, case)| {
+            let (mut grace, mut killed_at) = (SessionGrace::new(first_part), None);
+            let ended_at = (0..100).find(|at| {
+                let mut sample = sample_at(*at);
+                sample.sessions.retain(|_| killed_at.is_none());
+                let state = grace.on_sample(&sample, Duration::from_millis(50 * at));
+                killed_at = killed_at.or((state == GraceState::Running { to_kill: vec![7] }).then_some(*at));
+                state == GraceState::Ended
+            });
+            assert_eq!((killed_at, ended_at), (expected_kill, Some(expected_end)), "{case}");
         });
     }
 }

@@ -61,7 +61,14 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
         Some(given) if given != cluster => Ok(print_refusal(&format!("this is cluster {cluster}, not {given}"))),
         Some(_) => {
             let accept_missing = args.accept_missing.clone();
-            restore_cluster(context, &point, &RestoreConsent { stop_cluster: args.stop_the_cluster, accept_missing })
+            let consent = RestoreConsent { stop_cluster: args.stop_the_cluster, accept_missing };
+            let exit = restore_cluster(context, &point, &consent)?;
+            // A restore of the cluster's own backup leaves no cluster to replicate from.
+            let is_copy = exit == ProgramExit::Done && options.iter().any(|option| option.starts_with("--from-"));
+            if let Some(hint) = point.replica_hint().filter(|_| is_copy) {
+                print_line!("{hint}");
+            }
+            Ok(exit)
         }
     }
 }

@@ -71,6 +71,13 @@ pub(crate) struct RestorePoint {
 }
 
 impl RestorePoint {
+    /// Returns a sentence with the statement that makes a server with this data continue from the cluster's binlog.
+    pub(crate) fn replica_hint(&self) -> Option<String> {
+        // Data from which a transaction was skipped matches no position in that binlog.
+        let gtid = self.gtids.replica_position().filter(|_| self.replay.skipped.is_empty())?;
+        Some(format!("To start a replica from this data: `SET GLOBAL gtid_slave_pos = '{gtid}'`"))
+    }
+
     /// Selects the backup and plans the replay that the operator's arguments ask for. See [`Self::resolve`].
     pub fn from_args(
         repository: &BackupRepository,

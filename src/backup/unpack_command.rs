@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use host::files::{rename_durably, sync_filesystem};
+use host::print_line;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use terminal::wrap_indented;
@@ -48,15 +49,10 @@ pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Resu
         let data = unpack_and_replay_to_restore_point(context, &point)?;
         sync_filesystem(&data.path)?;
         rename_durably(&data.path, &destination)?;
-        // Data from which a transaction was skipped matches no position in the cluster's binlog.
-        let position = point.gtids.replica_position().filter(|_| point.replay.skipped.is_empty());
-        let replica_hint =
-            position.map(|gtid| format!(" To start a replica from it: `SET GLOBAL gtid_slave_pos = '{gtid}'`"));
-        print_wrapped(&format!(
-            "Unpacked: {} is a data directory. Move it elsewhere.{}",
-            destination.display(),
-            replica_hint.unwrap_or_default()
-        ));
+        print_wrapped(&format!("Unpacked: {} is a data directory. Move it elsewhere.", destination.display()));
+        if let Some(hint) = point.replica_hint() {
+            print_line!("{hint}");
+        }
         Ok(ProgramExit::Done)
     })
 }

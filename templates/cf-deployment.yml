@@ -59,6 +59,19 @@
   - {name: check-data, release: mariadb-galera}
   - {name: diagnose, release: mariadb-galera}
   - {name: report, release: mariadb-galera}
+# By default, Cloud Controller tests a connection only after an idle hour, so each switchover fails one request per connection.
+- type: replace
+  path: /instance_groups/name=api/jobs/name=cloud_controller_ng/properties/ccdb/connection_validation_timeout?
+  value: -1
+- type: replace
+  path: /instance_groups/name=cc-worker/jobs/name=cloud_controller_worker/properties/ccdb/connection_validation_timeout?
+  value: -1
+- type: replace
+  path: /instance_groups/name=scheduler/jobs/name=cloud_controller_clock/properties/ccdb/connection_validation_timeout?
+  value: -1
+- type: replace
+  path: /instance_groups/name=scheduler/jobs/name=cc_deployment_updater/properties/ccdb/connection_validation_timeout?
+  value: -1
 - type: replace
   path: /variables/-
   value:

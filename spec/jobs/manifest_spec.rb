@@ -95,20 +95,24 @@ RSpec.describe 'templates/', type: :rendering do
     certificates = %w[galera_server_certificate mysql_server_certificate].map do |name|
       { 'name' => name, 'type' => 'certificate', 'options' => { 'ca' => 'pxc_galera_ca', 'common_name' => name } }
     end
+    controllers = { 'api' => %w[cloud_controller_ng], 'cc-worker' => %w[cloud_controller_worker], 'scheduler' => %w[cloud_controller_clock cc_deployment_updater] }
+    controller_groups = controllers.map { |group, jobs| { 'name' => group, 'jobs' => jobs.map { |job| { 'name' => job, 'properties' => { 'ccdb' => {} } } } } }
     stub = {
       'name' => 'cf', 'releases' => [{ 'name' => 'pxc' }],
-      'instance_groups' => [{ 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] }],
+      'instance_groups' => [{ 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] }, *controller_groups],
       'variables' => [*databases, *pxc_passwords, 'cf_mysql_proxy_api_password'].map { |name| { 'name' => name, 'type' => 'password' } } +
                      %w[pxc_galera_ca metric_scraper_ca].map { |name| { 'name' => name, 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => name } } } +
                      certificates
     }
     File.write(manifest = File.join(@directory, 'cf.yml'), stub.to_yaml)
     cf = Lab::Manifest.new(manifest, ops: [File.join(directory, 'cf-deployment.yml')], variables_file: File.join(@directory, 'cf-variables.yml'))
-    cf.groups.flat_map { |g| g['jobs'] }.each do |job|
+    database, *others = cf.groups
+    expect(others.flat_map { |group| group['jobs'] }.map { |job| job.dig('properties', 'ccdb', 'connection_validation_timeout') }).to eq([-1] * 4)
+    database['jobs'].each do |job|
       declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys
       expect([job['release'], undeclared(declared, job['properties'] || {})]).to eq(['mariadb-galera', []]), job['name']
     end
-    files = render_all(cf.groups)
+    files = render_all([database])
     expect(files['proxy']['config/haproxy.cfg']).to match(/bind \*:3306\n.*10.0.0.0:13306 /m)
     seeded = JSON.parse(files['mariadb']['config/seed.yml'])
     expect(seeded['users'].map { |user| user['databases'] }.flatten).to match_array(seeded['databases'].map { |database| database['name'] })

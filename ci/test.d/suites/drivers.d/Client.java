@@ -12,6 +12,7 @@ class Client {
             try (var connection = pool.getConnection(); var statement = connection.createStatement()) {
                 connection.setAutoCommit(false);
                 statement.execute(sql);
+                System.out.print("committing ");
                 connection.commit();
                 System.out.println("ok");
             } catch (SQLException error) {

@@ -8,7 +8,9 @@ readline.createInterface({ input: process.stdin }).on('line', async (statement) 
   let connection;
   try {
     connection = await pool.getConnection();
-    for (const sql of ['BEGIN', statement, 'COMMIT']) await connection.query({ sql, timeout: 15000 });
+    for (const sql of ['BEGIN', statement]) await connection.query({ sql, timeout: 15000 });
+    process.stdout.write('committing ');
+    await connection.query({ sql: 'COMMIT', timeout: 15000 });
     connection.release();
     console.log('ok');
   } catch (error) {

@@ -43,6 +43,7 @@ func runTransaction(pool *sql.DB, statement string) error {
 	if _, err := transaction.Exec(statement); err != nil {
 		return err
 	}
+	fmt.Print("committing ")
 	return transaction.Commit()
 }
 

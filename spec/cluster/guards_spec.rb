@@ -34,6 +34,15 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     expect(on_each_member('SHOW TRIGGERS FROM shop')).to all(be_empty)
   end
 
+  it 'refuse with errors whose number leads to a runbook that quotes them' do
+    errors = ['CREATE TABLE t (id INT)', 'CREATE VIEW v AS SELECT 1', 'DROP PROCEDURE IF EXISTS p', "XA START 'x'", 'CREATE SEQUENCE s'].map { |sql| as_app(sql).err }
+    errors << lab.exec(0, *%w[mariadb --no-defaults --skip-ssl --host=sql.mariadb-galera.internal --user=app --password=secret]).err
+    numbers = errors.map { |error| error[/ERROR (\d+)/, 1] }
+    expect(numbers).to eq(%w[4165 1142 1370 1235 1235 1045])
+    numbers.zip(errors) { |number, error| expect(error).to include(ctl(0, 'runbook', number).out[/"(.+?)"/, 1]) }
+    expect(error_of('CREATE SEQUENCE gaps INCREMENT BY 0; CREATE SEQUENCE uncached NOCACHE; DO NEXTVAL(gaps), NEXTVAL(uncached)')).to be_nil
+  end
+
   it "allow what Cloud Foundry's migrations do, with the settings of its ops file", :gate do
     migrations = {
       'uaa' => 'CREATE TABLE parent (id CHAR(36) PRIMARY KEY); CREATE TABLE child (id CHAR(36) PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id)); ' \

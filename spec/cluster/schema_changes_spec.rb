@@ -40,6 +40,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     create_keyless_table('shop.log')
     rows(0, "#{existing_columns} RENAME TABLE shop.log TO shop.keyed_log")
     create_keyless_table('shop.log')
+    expect(rows(0, guide('UnsafeTables', page: 'troubleshooting/warnings.md').join)).to eq([%w[shop log InnoDB]])
     rows(0, copy)
 
     rows(0, 'CREATE TABLE shop.customers (id INT PRIMARY KEY); INSERT INTO shop.customers VALUES (1), (2)')
@@ -70,12 +71,14 @@ RSpec.describe 'schema changes and imports', type: :cluster do
             'CREATE VIEW large AS SELECT * FROM items WHERE n > 9; CREATE FUNCTION one() RETURNS INT DETERMINISTIC RETURN 1; ' \
             'CREATE TRIGGER twice BEFORE INSERT ON items FOR EACH ROW SET NEW.n = 2 * NEW.n; ' \
             'CREATE EVENT clean ON SCHEDULE EVERY 1 DAY DO DELETE FROM items WHERE n < 0')
-    dump, engines, strip_definers, load, compare = guide('Import a dump', language: 'sh')
+    dump, extract, engines, strip_definers, load, compare = guide('Import a dump', language: 'sh')
     shell = lambda do |command|
       path = '/var/vcap/packages/mariadb-galera/bin:/var/vcap/packages/mariadb/bin'
       lab.exec(0, 'bash', '-c', "cd /var/vcap/data; PATH=#{path}:$PATH; export MYSQL_UNIX_PORT=/var/vcap/sys/run/mariadb/mysqld.sock; #{command}", limit: 180)
     end
     expect(shell.(dump.sub('mariadb-dump', 'mariadb-dump --no-defaults'))).to be_ok
+    expect(shell.("mariadb-dump --no-defaults --single-transaction --routines --events --all-databases >all.sql; #{extract}")).to be_ok
+    expect(shell.('grep -e ^USE -e mariadb_galera shop.sql | sort -u').out).to eq("USE `shop`;\n")
     rows(0, 'DROP DATABASE shop')
     expect(shell.(engines).text).to be_empty
     expect(shell.("#{strip_definers}! grep DEFINER= shop.sql")).to be_ok

@@ -57,6 +57,11 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     end
     rows(0, guide('Undo a mistaken DELETE', page: 'how-to/back-up/one-table.md').join)
 
+    rows(0, "ALTER TABLE shop.orders ADD status TEXT DEFAULT 'cancelled'; ALTER TABLE scratch.orders ADD status TEXT DEFAULT 'paid'")
+    rows(0, guide('Undo a mistaken UPDATE', page: 'how-to/back-up/one-table.md').join)
+    expect(value(0, 'SELECT status FROM shop.orders')).to eq('paid')
+    rows(0, 'ALTER TABLE shop.orders DROP status')
+
     rows(2, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7; ALTER TABLE shop.orders ADD shifted INT FIRST')
     rows(0, 'CREATE TABLE shop.orders_new (id INT PRIMARY KEY)')
     rows(0, guide('Rebuild one table', page: 'how-to/operate/repair-a-member.md').join)

@@ -263,6 +263,9 @@ impl WriterElection {
                     HandoverReason::ReadOnly => Some(agent.member_config.timeouts.drain_grace),
                     _ => None,
                 };
+                // A fault during a planned handover must not wait for the rest of its grace period.
+                let is_fault = matches!(reason, HandoverReason::Unhealthy | HandoverReason::Unreached);
+                let grace = grace.filter(|grace| !(is_fault && grace.is_planned()));
                 let grace = grace.unwrap_or_else(|| SessionGrace::new(period));
                 self.status.successor.clone_from(successor);
                 agent.writer.handover().on_attempt(self.now());

@@ -137,7 +137,7 @@ pub enum GraceState {
 /// The grace period of one handover. All times are offsets from the same starting instant.
 #[derive(Debug)]
 pub struct SessionGrace {
-    /// `None` unless a switchover requested the handover. Clients may then be without service, so no session is spared.
+    /// `None` unless an operator requested the handover. Clients may then be without service, so no session is spared.
     first_part: Option<Duration>,
     holds_new_clients: bool,
     /// The count of schema changes at the start; `None` if this handover does not end idle sessions.
@@ -162,6 +162,10 @@ impl SessionGrace {
             awaited_rows: 0,
             current_part: None,
         }
+    }
+
+    pub fn is_planned(&self) -> bool {
+        self.first_part.is_some()
     }
 
     pub fn holds_new_clients(&self) -> bool {

@@ -104,7 +104,9 @@ RSpec.describe 'the fault matrix', type: :cluster do
                                                          step: /restarts automatically/, step_on: :nowhere, read_only: true do |checks|
       faults.little_space([writer], free_mib: 200) do
         report = connect('proxy/0').tap { |it| it.query('CREATE TEMPORARY TABLE ledger.report (id SERIAL PRIMARY KEY, v LONGBLOB)') }
-        report.query("INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8") until disk_full?(writer)
+        # The default step of 64 MiB can exceed what is left of this small disk, which only fails the statement.
+        rows(writer, 'SET GLOBAL innodb_autoextend_increment = 8')
+        report.query("INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8") && sleep(0.3) until disk_full?(writer)
         report.close
         checks.call
         wait('the member to restart and return', 180) { ctl(observer, 'status').ok? }

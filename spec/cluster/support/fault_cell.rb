@@ -93,7 +93,9 @@ module FaultCell
 
   # Checks that the cluster heals, that nothing was lost, and that no lock or read showed a second writer.
   def end_cell(may_be_read_only:)
-    wait_healthy(limit: 240)
+    # A member that is being removed still reports Synced for some seconds.
+    wait('the status to be healthy', 240) { ctl(observer, 'status').ok? }
+    wait_healthy
     wait_service
     stop_clients
     expect_nothing_lost

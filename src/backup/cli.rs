@@ -15,16 +15,17 @@ use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
 
 use crate::args::{BackupCommand, BackupSourceArgs};
-use crate::bbr::{self, BbrScript};
+use crate::commands::bbr::{self, BbrScript};
+use crate::commands::{inventory, restore, transactions, unpack};
 use crate::config::BackupConfig;
 use crate::context::BackupContext;
-use crate::encryption::EncryptionKeys;
-use crate::manifest::BackupTrigger;
 use crate::repository::RepositoryAccess;
+use crate::repository::encryption::EncryptionKeys;
+use crate::repository::manifest::BackupTrigger;
 use crate::sandbox::{self, SandboxRole};
 use crate::sql_dump::{DumpSelection, dump_tables};
 use crate::storage::config::StorageConfig;
-use crate::{create, daemon, list_transactions, repository_commands, restore, unpack_command, verify};
+use crate::{daemon, take, verify};
 
 /// Time that `--stop` waits for the backup daemon to exit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -140,7 +141,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         command_line::print_error("warning", "authentication is off, so forged files are not detected");
     }
     if arguments.only_reads_backups() {
-        repository_commands::warn_about_ignored_files(&context)?;
+        inventory::warn_about_ignored_files(&context)?;
     }
     if let Some(BackupSubcommand::Operator(BackupCommand::Verify { .. })) = arguments.command {
         // Refuse now, and not hours later when the result is recorded.
@@ -148,13 +149,13 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     let is_directory = matches!(context.config.storage, StorageConfig::Directory(_));
     if arguments.only_reads_backups() && is_directory && arguments.source.from_deployment.is_none() {
-        repository_commands::warn_about_backups_on_other_members(&context)?;
+        inventory::warn_about_backups_on_other_members(&context)?;
     }
     match &arguments.command {
-        None => create::run_backup_errand(&context),
+        None => take::run_backup_errand(&context),
         Some(BackupSubcommand::Operator(command)) => run_operator_command(&context, command, &arguments.source),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
-        Some(BackupSubcommand::TakeTriggered { trigger }) => create::create_backup_and_prune(&context, *trigger),
+        Some(BackupSubcommand::TakeTriggered { trigger }) => take::create_backup_and_prune(&context, *trigger),
         Some(BackupSubcommand::PreStop) => Ok(context.wait_for_backup_or_restore()),
         Some(BackupSubcommand::Bbr { script }) => bbr::run_bbr_script(&context, *script),
     }
@@ -166,9 +167,9 @@ fn run_operator_command(
     source: &BackupSourceArgs,
 ) -> Result<ProgramExit> {
     match command {
-        BackupCommand::Take { .. } => create::create_backup_and_prune(context, BackupTrigger::Operator),
-        BackupCommand::List { json } => repository_commands::list_backups(context, *json),
-        BackupCommand::Transactions(args) => list_transactions::list_transactions(context, args),
+        BackupCommand::Take { .. } => take::create_backup_and_prune(context, BackupTrigger::Operator),
+        BackupCommand::List { json } => inventory::list_backups(context, *json),
+        BackupCommand::Transactions(args) => transactions::list_transactions(context, args),
         BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
         BackupCommand::Verify { backup, .. } => verify::verify_backup_locally(context, backup.as_deref()),
         BackupCommand::Restore(args) => restore::run_restore(context, args, &source_options(source)),
@@ -177,8 +178,8 @@ fn run_operator_command(
                 DumpSelection { database, tables: table, with_history: *dump_history, with_triggers: !skip_triggers };
             dump_tables(context, target, &selection)
         }
-        BackupCommand::Unpack(target) => unpack_command::extract_datadir(context, target),
-        BackupCommand::Remove { backup } => repository_commands::remove_backup(context, backup),
+        BackupCommand::Unpack(target) => unpack::extract_datadir(context, target),
+        BackupCommand::Remove { backup } => inventory::remove_backup(context, backup),
     }
 }
 

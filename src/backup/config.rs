@@ -9,8 +9,8 @@ use galera::timestamp::Timestamp;
 use host::config::{Config, Secret};
 use serde::Deserialize;
 
-use crate::authentication::AuthenticationKeys;
-use crate::encryption::EncryptionKeys;
+use crate::repository::authentication::AuthenticationKeys;
+use crate::repository::encryption::EncryptionKeys;
 use crate::storage::config::StorageConfig;
 
 /// Contents of `galera-backup.yml`.

@@ -12,8 +12,8 @@ use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure, Fini
 use protocol::exit_codes::ProgramExit;
 
 use crate::context::BackupContext;
-use crate::manifest::StoredBackup;
 use crate::output::print_wrapped;
+use crate::repository::manifest::StoredBackup;
 use crate::rules::task_failures;
 
 const FINISHED_TASK_FILE: &str = "finished.json";

@@ -3,6 +3,7 @@
 //!
 //! Each of these duties has its own thread, because both the repository and the server may hang.
 
+pub(crate) mod binlog_archive;
 mod scheduler;
 mod segment_cache;
 
@@ -23,9 +24,8 @@ use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
-use crate::binlog_archive;
 use crate::context::BackupContext;
-use crate::manifest::StoredBackup;
+use crate::repository::manifest::StoredBackup;
 use crate::rules::binlog_chain::BinlogSegment;
 use crate::rules::retention::is_in_future;
 use crate::rules::task_assignment::should_archive_binlogs;

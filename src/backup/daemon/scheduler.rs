@@ -18,14 +18,14 @@ use super::BackupDaemon;
 use super::segment_cache::SegmentCache;
 use crate::config::CronSchedule;
 use crate::io_guards::{KillOnDropChild, command_killed_with_parent};
-use crate::manifest::StoredBackup;
 use crate::output::format_authentication_warning;
-use crate::prepared_datadir;
+use crate::rebuild::prepared_datadir;
+use crate::rebuild::server_settings::query_server_settings;
+use crate::repository::manifest::StoredBackup;
 use crate::repository::{BackupInventory, ForeignRepository};
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::schedule::{DueTask, DueTaskInputs, due_tasks};
 use crate::sandbox::Sandbox;
-use crate::server_settings::query_server_settings;
 
 /// Number of consecutive polls in which a task must be due before it starts, because peer status is a few seconds old.
 const CONFIRMATION_POLLS: u32 = 4;

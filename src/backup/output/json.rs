@@ -4,9 +4,9 @@ use galera::timestamp::Timestamp;
 use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use serde_json::{Value, json};
 
-use crate::archived_transaction::ArchivedTransaction;
-use crate::manifest::{StoredBackup, VerificationResult};
-use crate::row_changes::TableChange;
+use crate::binlog::archived_transaction::ArchivedTransaction;
+use crate::binlog::row_changes::TableChange;
+use crate::repository::manifest::{StoredBackup, VerificationResult};
 use crate::rules::coverage::BackupReach;
 
 pub fn recovery_window_to_json(window: &RecoveryWindow) -> Value {

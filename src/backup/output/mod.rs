@@ -12,11 +12,11 @@ use protocol::format::format_bytes;
 use protocol::types::unsupported_tables::TableCountWithExamples;
 use terminal::{wrap_after_prefix, wrap_indented};
 
-use crate::archived_transaction::ArchivedTransaction;
-use crate::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use crate::binlog::archived_transaction::ArchivedTransaction;
+use crate::repository::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use crate::rules::coverage::BackupReach;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
-use crate::table_checks::format_table_list;
+use crate::tables::checks::format_table_list;
 
 /// Prints a message to standard output, wrapped to the terminal width.
 pub(crate) fn print_wrapped(message: &str) {

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::json::{recovery_window_to_json, transaction_to_json};
 use super::{format_labeled_line, format_non_innodb_warning, render_backup_details, render_target_transactions};
-use crate::manifest::{BackupManifest, StoredBackup};
+use crate::repository::manifest::{BackupManifest, StoredBackup};
 use crate::rules::abandoned_branch::AbandonedBranch;
 use crate::rules::discarded_data::data_discarded_by_restore;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan};

@@ -11,8 +11,8 @@ use protocol::frozen_samples::{SampleReader, assert_samples_are_read_exactly, fr
 
 use super::*;
 use crate::args::RestorePointArgs;
-use crate::authentication::tests::keys;
-use crate::restore_point::RestorePoint;
+use crate::rebuild::restore_point::RestorePoint;
+use crate::repository::authentication::tests::keys;
 use crate::rules::tests::{manifest, segment, stored_backups};
 use crate::storage::DirectoryStorage;
 

@@ -9,7 +9,7 @@ use galera::timestamp::Timestamp;
 use galera::transaction_id::BinlogCommitId;
 use protocol::types::epoch::{Epoch, EpochHistory};
 
-use crate::manifest::BackupManifest;
+use crate::repository::manifest::BackupManifest;
 
 /// Restored data that ends, or may end, with commits that the cluster does not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use galera::transaction_id::{BinlogCommitId, Gtid};
 
 use crate::binlog::{BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
-use crate::manifest::{BackupChainPosition, StoredBackup};
+use crate::repository::manifest::{BackupChainPosition, StoredBackup};
 
 /// One archived binlog file, which holds a contiguous range of a chain's transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]

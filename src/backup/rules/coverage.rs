@@ -11,7 +11,7 @@ use protocol::types::epoch::EpochHistory;
 
 use super::abandoned_branch::AbandonedBranch;
 use super::binlog_chain::BinlogSegment;
-use crate::manifest::{ReplayFailure, ReplayRecord, StoredBackup};
+use crate::repository::manifest::{ReplayFailure, ReplayRecord, StoredBackup};
 
 /// How far one backup can be restored with the archived binlogs.
 #[derive(Debug, Clone, PartialEq, Eq)]

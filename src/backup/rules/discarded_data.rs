@@ -8,7 +8,7 @@ use protocol::types::epoch::ExtraCommits;
 use protocol::types::observation::PeerStatus;
 
 use super::abandoned_branch::AbandonedBranch;
-use crate::manifest::BackupManifest;
+use crate::repository::manifest::BackupManifest;
 
 /// The part of a member's data that the restored cluster will not contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use protocol::backup_status::recovery_window::RecoveryWindow;
 
 use super::binlog_chain::BinlogSegment;
 use super::coverage::BackupCoverage;
-use crate::archived_transaction::ArchivedTransaction;
-use crate::manifest::{BackupChainPosition, BackupManifest, StoredBackup};
+use crate::binlog::archived_transaction::ArchivedTransaction;
+use crate::repository::manifest::{BackupChainPosition, BackupManifest, StoredBackup};
 
 /// The point in time at which a restore stops applying binlogs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use protocol::format::format_approx_duration;
 
-use crate::manifest::StoredBackup;
+use crate::repository::manifest::StoredBackup;
 
 /// The time of a shorter step is mostly that of starting and stopping a server, and cannot be extrapolated.
 const MIN_EXTRAPOLATED_SECS: u64 = 10;

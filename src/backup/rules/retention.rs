@@ -5,7 +5,7 @@ use std::time::Duration;
 use galera::timestamp::Timestamp;
 
 use super::binlog_chain::{BinlogSegment, is_segment_expired};
-use crate::manifest::StoredBackup;
+use crate::repository::manifest::StoredBackup;
 
 /// Returns whether `time` is so far ahead of `now` that one of the two clocks must be wrong.
 pub fn is_in_future(time: Timestamp, now: Timestamp) -> bool {

@@ -10,7 +10,7 @@ use protocol::types::observation::PeerStatus;
 
 use super::retention::is_in_future;
 use super::task_assignment::{archive_state, select_backup_source, select_verifier};
-use crate::manifest::{BackupManifest, BackupTrigger, StoredBackup};
+use crate::repository::manifest::{BackupManifest, BackupTrigger, StoredBackup};
 
 /// Returns whether binlog archiving needs a new backup. That is the case if a member made a local schema change after
 /// the `newest` backup, or if all members have tried to continue the chain and at least one reports a gap.

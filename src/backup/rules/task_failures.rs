@@ -2,7 +2,7 @@
 
 use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure};
 
-use crate::manifest::{StoredBackup, VerificationRecord, VerificationResult};
+use crate::repository::manifest::{StoredBackup, VerificationRecord, VerificationResult};
 
 /// Returns the sequence number that marks the task's last success: that of the newest backup, or for a verification
 /// that of the newest record of a passed one. Returns 0 if there is none.

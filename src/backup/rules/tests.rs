@@ -33,7 +33,7 @@ use super::task_assignment::{
     select_verifier, should_archive_binlogs,
 };
 use crate::binlog::BinlogTransaction;
-use crate::manifest::{
+use crate::repository::manifest::{
     BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup, VerificationRecord, VerificationResult,
 };
 use crate::rules::task_failures;
@@ -231,7 +231,7 @@ fn size_of_a_backup_is_estimated_from_the_previous_one() {
 #[test]
 fn restore_duration_includes_the_replay_if_any_verification_measured_one() {
     use super::restore_duration::RestoreDuration;
-    use crate::manifest::{ReplayRecord, ReplayTiming};
+    use crate::repository::manifest::{ReplayRecord, ReplayTiming};
     for (measured_secs, transactions, replay_secs) in [(20, 0, Some(0)), (20, 5000, Some(100)), (2, 5000, None)] {
         let mut backups = sized_backups("1* 2");
         let timing = Some(ReplayTiming { transactions: 1000, secs: measured_secs });

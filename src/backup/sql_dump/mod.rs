@@ -17,13 +17,13 @@ use protocol::exit_codes::ProgramExit;
 use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::args::RestorePointArgs;
+use crate::commands::unpack::{print_extract_source, unpack_and_replay_to_restore_point};
 use crate::context::BackupContext;
 use crate::io_guards::KillOnDropChild;
 use crate::output::{format_non_innodb_warning, print_wrapped};
-use crate::restore_point::RestorePoint;
-use crate::scratch_server::ScratchServer;
-use crate::tool_errors::ensure_tool_succeeded;
-use crate::unpack_command::{print_extract_source, unpack_and_replay_to_restore_point};
+use crate::rebuild::restore_point::RestorePoint;
+use crate::rebuild::scratch_server::ScratchServer;
+use crate::rebuild::tool_errors::ensure_tool_succeeded;
 
 /// The part of a backup to dump.
 pub struct DumpSelection<'a> {

@@ -4,8 +4,8 @@ use galera::transaction_id::TransactionId;
 use proptest::prelude::*;
 
 use super::*;
-use crate::archived_transaction::ArchivedTransaction;
 use crate::binlog::TransactionCounter;
+use crate::binlog::archived_transaction::ArchivedTransaction;
 use crate::rules::recovery_target::RecoveryTarget::{self, Backup, BeforeTransaction, EndOfLogs, Time, Transaction};
 use crate::rules::recovery_target::TargetUnreachable::{
     self, ArchiveGap, BeforeBackup, BeyondArchive, DivergedChain, NoSuchTransaction, NothingToSkip,

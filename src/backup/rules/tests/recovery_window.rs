@@ -6,7 +6,7 @@ use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 
 use super::*;
-use crate::manifest::{ReplayFailure, ReplayRecord};
+use crate::repository::manifest::{ReplayFailure, ReplayRecord};
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::recovery_target::{RecoveryRequest, RecoveryTarget};
 use crate::rules::task_failures;

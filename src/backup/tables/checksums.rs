@@ -9,7 +9,7 @@ use host::sql::{LossyUtf8Column, quote_identifier, quote_literal};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
-use crate::manifest::TableChecksum;
+use crate::repository::manifest::TableChecksum;
 
 /// Selects the 20 largest tables of at most 1000 pages. Uses InnoDB's statistics because they list no views: inspecting
 /// a view could run a client's stored functions with administrator privileges.

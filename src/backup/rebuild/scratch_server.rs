@@ -20,8 +20,8 @@ use mysql::prelude::Queryable;
 
 use crate::context::BackupContext;
 use crate::io_guards::{KillOnDropChild, run_with_stall_timeout};
-use crate::prepared_datadir::PreparedDatadir;
-use crate::tool_errors::server_startup_error;
+use crate::rebuild::prepared_datadir::PreparedDatadir;
+use crate::rebuild::tool_errors::server_startup_error;
 
 /// A temporary `mariadbd` that runs on an unpacked backup. The process is killed on drop.
 pub(crate) struct ScratchServer<'a> {

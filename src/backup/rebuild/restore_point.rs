@@ -9,9 +9,10 @@ use galera::transaction_id::TransactionId;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::backup_status::recovery_window::RecoveryWindow;
 
-use crate::archived_transaction::{ArchivedTransaction, read_transactions};
 use crate::args::RestorePointArgs;
-use crate::manifest::StoredBackup;
+use crate::binlog::archived_transaction::{ArchivedTransaction, read_transactions};
+use crate::rebuild::segment_fetcher::{BinlogSpool, SegmentFetcher, SpooledBinlog};
+use crate::repository::manifest::StoredBackup;
 use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use crate::rules::recovery_target::{
@@ -19,7 +20,6 @@ use crate::rules::recovery_target::{
     backups_beyond, earliest_recovery_time, segment_spans, window_beyond_binlogs, window_that_reaches_further,
 };
 use crate::rules::restored_gtids::RestoredGtids;
-use crate::segment_fetcher::{BinlogSpool, SegmentFetcher, SpooledBinlog};
 
 pub(crate) fn recovery_request(args: &RestorePointArgs) -> RecoveryRequest {
     let target = (args.to_time.map(RecoveryTarget::Time))

@@ -8,7 +8,7 @@ use std::process::ExitStatus;
 use anyhow::{Result, ensure};
 use galera::{server_errors, untrusted_log_text};
 
-use crate::mariabackup_log::MariabackupSummary;
+use crate::rebuild::mariabackup_log::MariabackupSummary;
 
 const NO_ERROR_LOGGED: &str = "no error was logged";
 /// Maximum number of bytes read from the start of a tool's log. The cause of a failure is near the start.

@@ -16,7 +16,7 @@ use std::thread::{self, JoinHandle};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::authentication::{AuthenticationKeys, MAC_BYTES};
+use crate::repository::authentication::{AuthenticationKeys, MAC_BYTES};
 
 /// The zstd compression level of each frame. It is fast enough to keep up with most disks.
 const ZSTD_LEVEL: i32 = 3;
@@ -198,7 +198,7 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
-    use crate::authentication::tests::keys;
+    use crate::repository::authentication::tests::keys;
 
     fn write(letters: &str, object_key: &str, content: &[u8]) -> Vec<u8> {
         let mut stored = Vec::new();

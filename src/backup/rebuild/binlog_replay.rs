@@ -20,15 +20,15 @@ use host::sql::quote_literal;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
-use crate::archived_transaction::read_transactions;
 use crate::binlog::BINLOG_MAGIC;
+use crate::binlog::archived_transaction::read_transactions;
 use crate::context::BackupContext;
 use crate::io_guards::DiskReserveWriter;
-use crate::prepared_datadir::PreparedDatadir;
-use crate::relay_log::{RelayLogWriter, parse_applied_count};
-use crate::restore_point::RestorePoint;
-use crate::scratch_server::ScratchServer;
-use crate::segment_fetcher::SpooledBinlog;
+use crate::rebuild::prepared_datadir::PreparedDatadir;
+use crate::rebuild::relay_log::{RelayLogWriter, parse_applied_count};
+use crate::rebuild::restore_point::RestorePoint;
+use crate::rebuild::scratch_server::ScratchServer;
+use crate::rebuild::segment_fetcher::SpooledBinlog;
 
 /// Size of the relay log that is written and applied in one batch. A batch may exceed it by one transaction.
 const RELAY_BATCH_BYTES: u64 = 128 << 20;

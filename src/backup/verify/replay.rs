@@ -6,15 +6,15 @@ use anyhow::{Error, Result};
 use galera::transaction_id::{BinlogCommitId, TransactionId};
 use host::clock;
 
-use crate::binlog_replay::{ReplayFailed, replay_binlogs};
 use crate::context::BackupContext;
-use crate::manifest::{
+use crate::output::print_wrapped;
+use crate::rebuild::binlog_replay::{ReplayFailed, replay_binlogs};
+use crate::rebuild::prepared_datadir::PreparedDatadir;
+use crate::rebuild::restore_point::RestorePoint;
+use crate::repository::SegmentUnreadable;
+use crate::repository::manifest::{
     ReplayFailure, ReplayRecord, ReplayTiming, StoredBackup, VerificationRecord, VerificationResult,
 };
-use crate::output::print_wrapped;
-use crate::prepared_datadir::PreparedDatadir;
-use crate::repository::SegmentUnreadable;
-use crate::restore_point::RestorePoint;
 use crate::rules::recovery_target::{RecoveryTarget, TargetUnreachable};
 
 /// How far a replay got, and the fault in the binlogs that stopped it.

@@ -9,9 +9,9 @@ use host::sql::LossyUtf8Column;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
-use crate::manifest::BackupManifest;
 use crate::repository::CorruptBackupError;
-use crate::table_checksums::checksum_table;
+use crate::repository::manifest::BackupManifest;
+use crate::tables::checksums::checksum_table;
 
 /// MariaDB's error for a table after `ALTER TABLE ... DISCARD TABLESPACE`. A missing file gives another error.
 const ER_TABLESPACE_DISCARDED: u16 = 1814;

@@ -6,9 +6,9 @@ use host::sql::heartbeat;
 use mysql::Conn;
 use protocol::backup_status::member_status::BinlogArchiveState;
 
+use crate::binlog::local_files::{BinlogFilesSnapshot, BinlogRange};
 use crate::context::BackupContext;
-use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
-use crate::manifest::{BackupChainPosition, StoredBackup};
+use crate::repository::manifest::{BackupChainPosition, StoredBackup};
 use crate::rules::binlog_chain::{BinlogChainBreak, BinlogSegment, last_commit_in_chain};
 
 /// Target size of an archived binlog segment. A segment ends with the first commit beyond this size.

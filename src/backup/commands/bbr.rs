@@ -14,11 +14,11 @@ use protocol::exit_codes::ProgramExit;
 use protocol::rules::restore::{RestoreConsent, check_restore};
 
 use crate::args::RestorePointArgs;
+use crate::commands::restore::{print_refusal, restore_cluster};
 use crate::context::BackupContext;
-use crate::create;
-use crate::manifest::BackupTrigger;
-use crate::restore::{print_refusal, restore_cluster};
-use crate::restore_point::RestorePoint;
+use crate::rebuild::restore_point::RestorePoint;
+use crate::repository::manifest::BackupTrigger;
+use crate::take;
 
 /// Time that the lock and unlock scripts wait for the acting member to be Synced. Enough for a member that has just
 /// finished a backup or an IST; after an SST, BBR must be run again.
@@ -64,7 +64,7 @@ pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<Prog
         {
             Ok(ProgramExit::Done)
         }
-        BbrScript::Backup => create::create_backup_and_prune(context, BackupTrigger::Operator),
+        BbrScript::Backup => take::create_backup_and_prune(context, BackupTrigger::Operator),
         BbrScript::PreRestoreLock => Ok(check_restore(&context.poll_members(), acting_member, &consent, 0)
             .map_or_else(|reason| print_refusal(&reason), |()| ProgramExit::Done)),
         BbrScript::Restore => {

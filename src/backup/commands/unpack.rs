@@ -8,12 +8,12 @@ use protocol::exit_codes::ProgramExit;
 use terminal::wrap_indented;
 
 use crate::args::RestorePointArgs;
-use crate::binlog_replay::replay_binlogs;
 use crate::context::BackupContext;
 use crate::output::restore_preview::render_further_window_note;
 use crate::output::{print_wrapped, render_target_transactions};
-use crate::prepared_datadir::{PreparedDatadir, prepare_datadir};
-use crate::restore_point::{RestorePoint, recovery_request};
+use crate::rebuild::binlog_replay::replay_binlogs;
+use crate::rebuild::prepared_datadir::{PreparedDatadir, prepare_datadir};
+use crate::rebuild::restore_point::{RestorePoint, recovery_request};
 use crate::rules::abandoned_branch::AbandonedBranch;
 
 /// Unpacks a backup and replays its binlogs up to the restore point. No server is left running on the data.

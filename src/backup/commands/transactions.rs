@@ -6,12 +6,12 @@ use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
 
-use crate::archived_transaction::ArchivedTransaction;
 use crate::args::TransactionsArgs;
+use crate::binlog::archived_transaction::ArchivedTransaction;
 use crate::context::BackupContext;
 use crate::output::json::transaction_to_json;
 use crate::output::print_wrapped;
-use crate::restore_point::{RestorePoint, archive_gap, select_backup};
+use crate::rebuild::restore_point::{RestorePoint, archive_gap, select_backup};
 use crate::rules::recovery_target::{RecoveryTarget, backups_beyond, chain_of, earliest_recovery_time};
 
 /// Prints the archived transactions that follow a backup and match the filters in `args`.

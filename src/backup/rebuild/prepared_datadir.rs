@@ -18,13 +18,13 @@ use protocol::rules::restore::disk_bytes_for_restore;
 
 use crate::context::BackupContext;
 use crate::io_guards::{KillOnDropChild, bytes_above_disk_reserve, ensure_disk_reserve, run_with_stall_timeout};
-use crate::manifest::BackupManifest;
-use crate::mariabackup_log::{MariabackupSummary, parse_summary};
+use crate::rebuild::mariabackup_log::{MariabackupSummary, parse_summary};
+use crate::rebuild::scratch_server;
+use crate::rebuild::server_settings::to_server_options;
+use crate::rebuild::tool_errors::{ensure_tool_succeeded, mariabackup_failure_cause};
+use crate::repository::manifest::BackupManifest;
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
 use crate::sandbox::Sandbox;
-use crate::scratch_server;
-use crate::server_settings::to_server_options;
-use crate::tool_errors::{ensure_tool_succeeded, mariabackup_failure_cause};
 
 /// File in which `mariadb-backup` records the options of the source server.
 const BACKUP_CNF_FILE: &str = "backup-my.cnf";

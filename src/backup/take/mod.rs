@@ -4,6 +4,8 @@
 //! The desync ends with the tool's session, however the backup ends. Setting `wsrep_desync` instead would leave the
 //! server desynced if the backup were killed.
 
+pub(crate) mod server_wait_reporter;
+
 use std::io::Read;
 use std::process::{ChildStdout, Stdio};
 use std::sync::Arc;
@@ -30,21 +32,21 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 
 use crate::binlog::LOCAL_GTID_DOMAIN_ID;
+use crate::binlog::local_files::{BinlogFilesSnapshot, BinlogRange};
 use crate::context::BackupContext;
 use crate::io_guards::{KillOnDropChild, run_with_stall_timeout};
-use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
-use crate::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
-use crate::mariabackup_log::{self, MariabackupSummary};
 use crate::output::{print_backup_removed, print_wrapped};
-use crate::prepared_datadir::{staging_bytes, wait_for_mariabackup};
+use crate::rebuild::mariabackup_log::{self, MariabackupSummary};
+use crate::rebuild::prepared_datadir::{staging_bytes, wait_for_mariabackup};
+use crate::rebuild::server_settings::query_server_settings;
 use crate::repository::data_object_key;
+use crate::repository::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
 use crate::rules::binlog_chain::last_commit_in_chain;
 use crate::rules::retention::{backups_to_displace, estimate_stored_bytes, expendable_backups, expired_backups};
 use crate::rules::task_assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::run_or_follow_task::run_or_follow_task;
-use crate::server_settings::query_server_settings;
-use crate::server_wait_reporter::ServerWaitReporter;
-use crate::table_checksums::TableChecksumSample;
+use crate::tables::checksums::TableChecksumSample;
+use crate::take::server_wait_reporter::ServerWaitReporter;
 
 /// Implements the `backup` errand. Succeeds only if this member or the selected backup source has taken a backup.
 pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {

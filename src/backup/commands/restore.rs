@@ -14,15 +14,15 @@ use report::pre_bootstrap_recorder::FullReportRecorder;
 use supervisor::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
 
 use crate::args::RestoreArgs;
+use crate::commands::unpack::unpack_and_replay_to_restore_point;
 use crate::context::BackupContext;
 use crate::output::print_wrapped;
 use crate::output::restore_preview::{RestorePreview, restore_proof_text};
-use crate::prepared_datadir::ensure_same_release_series;
-use crate::restore_point::{RestorePoint, recovery_request};
+use crate::rebuild::prepared_datadir::ensure_same_release_series;
+use crate::rebuild::restore_point::{RestorePoint, recovery_request};
+use crate::rebuild::scratch_server::assign_new_state_uuid;
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::restore_duration::RestoreDuration;
-use crate::scratch_server::assign_new_state_uuid;
-use crate::unpack_command::unpack_and_replay_to_restore_point;
 
 /// Prints the restore plan, and runs it if the operator has confirmed. Otherwise prints the command that confirms it,
 /// including the global arguments in `options`.

@@ -13,11 +13,11 @@ use protocol::types::observation::PeerStatus;
 use serde_json::json;
 
 use crate::context::BackupContext;
-use crate::manifest::StoredBackup;
 use crate::output::json::{backup_to_json, recovery_window_to_json};
 use crate::output::{
     format_authentication_warning, print_backup_removed, print_wrapped, render_backup_entry, render_recovery_window,
 };
+use crate::repository::manifest::StoredBackup;
 use crate::rules::coverage::BackupCoverage;
 
 /// Warns on stderr if another member reports a backup that this member cannot read. By default, each member stores

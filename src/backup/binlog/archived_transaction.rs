@@ -6,9 +6,9 @@ use anyhow::{Result, ensure};
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid, TransactionId};
 
+use crate::binlog::reader::BinlogReader;
+use crate::binlog::row_changes::{RowChangeCounter, TableChange};
 use crate::binlog::{BinlogEventRole, TransactionCounter};
-use crate::binlog_reader::BinlogReader;
-use crate::row_changes::{RowChangeCounter, TableChange};
 use crate::rules::binlog_chain::BinlogSegment;
 
 /// A transaction or DDL statement read from an archived binlog segment. Never holds column values.
@@ -121,7 +121,7 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
-    use crate::row_changes::ChangeKind;
+    use crate::binlog::row_changes::ChangeKind;
 
     fn ddl(statement: &str) -> ArchivedTransaction {
         ArchivedTransaction {

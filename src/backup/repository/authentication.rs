@@ -5,7 +5,7 @@
 //! |---|---|
 //! | A JSON file | In its first field, `hmac` |
 //! | The name of a binlog segment | In the name, so that a listing can be trusted without a download |
-//! | Compressed data | Before each zstd frame; see [`crate::authenticated_frames`] |
+//! | Compressed data | Before each zstd frame; see [`crate::repository::authenticated_frames`] |
 //!
 //! The MACs do not cover the deployment's name or the storage location, so a repository can be copied or moved.
 

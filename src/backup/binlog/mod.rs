@@ -7,6 +7,11 @@
 //! - A DDL statement has no XID, and consumes a GTID even if it fails.
 //! - GTIDs are not unique: the counters of members can drift apart, and any client can set `wsrep_gtid_seq_no`.
 
+pub mod archived_transaction;
+pub(crate) mod local_files;
+pub(crate) mod reader;
+pub mod row_changes;
+
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid, TransactionId};
 

@@ -9,8 +9,8 @@ use std::io::{BufWriter, IntoInnerError, Read, Seek, SeekFrom, Write};
 use anyhow::{Context, Result, ensure};
 use galera::transaction_id::{BinlogCommitId, Gtid};
 
+use crate::binlog::reader::BinlogReader;
 use crate::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, EVENT_HEADER_BYTES, TransactionCounter};
-use crate::binlog_reader::BinlogReader;
 use crate::io_guards::DiskReserveWriter;
 use crate::repository::CHUNK_BYTES;
 use crate::rules::recovery_target::ReplayPlan;
@@ -122,7 +122,7 @@ mod tests {
     use galera::transaction_id::TransactionId;
 
     use super::*;
-    use crate::archived_transaction::ArchivedTransaction;
+    use crate::binlog::archived_transaction::ArchivedTransaction;
 
     fn event(event_type: u8, body: &[u8]) -> Vec<u8> {
         let length = u32::try_from(EVENT_HEADER_BYTES + body.len() + CHECKSUM_BYTES).unwrap();

@@ -11,8 +11,8 @@ use host::log;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
+use crate::binlog::reader::BinlogReader;
 use crate::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
-use crate::binlog_reader::BinlogReader;
 use crate::rules::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
 
 /// A byte range in one of the member's binlog files.

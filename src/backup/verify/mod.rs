@@ -1,5 +1,7 @@
 //! Verifies a backup: restores it into a staging directory, checks every table, and applies its archived binlogs.
 
+pub(crate) mod replay;
+
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -8,18 +10,18 @@ use protocol::backup_status::recovery_window::WindowBreak;
 use protocol::exit_codes::ProgramExit;
 
 use crate::context::BackupContext;
-use crate::manifest::{StoredBackup, VerificationResult};
 use crate::output::print_wrapped;
-use crate::prepared_datadir::prepare_datadir;
+use crate::rebuild::prepared_datadir::prepare_datadir;
+use crate::rebuild::restore_point::select_backup;
+use crate::rebuild::scratch_server::ScratchServer;
 use crate::repository::CorruptBackupError;
-use crate::restore_point::select_backup;
+use crate::repository::manifest::{StoredBackup, VerificationResult};
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::recovery_target::RecoveryTarget;
 use crate::rules::task_assignment::select_verifier;
 use crate::run_or_follow_task::run_or_follow_task;
-use crate::scratch_server::ScratchServer;
-use crate::table_checks::check_tables;
-use crate::verify_replay::{record_verification, replay_up_to};
+use crate::tables::checks::check_tables;
+use crate::verify::replay::{record_verification, replay_up_to};
 
 /// Implements the `verify` errand. Succeeds only if this member or the selected verifier has verified a backup.
 pub fn run_verify_errand(context: &BackupContext) -> Result<ProgramExit> {

@@ -7,12 +7,17 @@
 //! logs/CHAIN/SEQNO-TIME-SEQNO-TIME-MAC.binlog.zst[.age]
 //! ```
 //!
-//! The storage is not trusted. A file that fails [authentication](crate::authentication) is reported, but is neither
+//! The storage is not trusted. A file that fails [authentication](crate::repository::authentication) is reported, but is neither
 //! used nor deleted automatically, because it may be a good file under a key that is missing from the configuration.
 //!
 //! The repository belongs to the cluster that took its newest backup. Other clusters may only read it. If two clusters
 //! take their first backups at the same time, they agree on the owner as soon as both backups are listed.
 
+pub(crate) mod authenticated_frames;
+pub mod authentication;
+pub mod encryption;
+pub(crate) mod hashing_stream;
+pub mod manifest;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -28,11 +33,13 @@ use galera::transaction_id::BinlogCommitId;
 use protocol::shell_commands::BACKUP_COMMAND;
 use serde::Serialize;
 
-use crate::authenticated_frames::{FrameReader, FrameWriter};
-use crate::authentication::AuthenticationKeys;
-use crate::encryption::EncryptionKeys;
-use crate::hashing_stream::HashingStream;
-use crate::manifest::{BackupManifest, MANIFEST_FORMAT, StoredBackup, VERIFICATION_FORMAT, VerificationRecord};
+use crate::repository::authenticated_frames::{FrameReader, FrameWriter};
+use crate::repository::authentication::AuthenticationKeys;
+use crate::repository::encryption::EncryptionKeys;
+use crate::repository::hashing_stream::HashingStream;
+use crate::repository::manifest::{
+    BackupManifest, MANIFEST_FORMAT, StoredBackup, VERIFICATION_FORMAT, VerificationRecord,
+};
 use crate::rules::binlog_chain::{BinlogSegment, is_segment_expired};
 use crate::storage::{ObjectStorage, StorageSpace};
 

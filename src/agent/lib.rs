@@ -5,7 +5,7 @@
 //! | Modules | Purpose |
 //! |---|---|
 //! | [`server`], `routes`, [`http`] | The table of routes, their handlers, and the HTTP(S) server below them |
-//! | `state`, [`config`] | What the handlers share, and the configuration file |
+//! | `startup`, `state`, [`config`] | Starting the threads, what they share with the handlers, and the configuration file |
 //! | [`observer`], `observation_loop`, `snapshot` | Observing the local member |
 //! | `cluster_poller`, `serving_peer_monitors` | Threads that poll the other members |
 //! | `writer`, `causal_read` | Claiming and handing over the writer role, and the check that a member has caught up |
@@ -30,5 +30,6 @@ pub mod server;
 mod serving_peer_monitors;
 mod snapshot;
 mod stall;
+mod startup;
 mod state;
 mod writer;

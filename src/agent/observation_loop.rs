@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Result;
 use galera::position::Position;
@@ -17,11 +17,8 @@ use tokio::sync::watch;
 use super::cluster_poller::{SharedClusterPoll, latest_poll};
 use super::serving_peer_monitors::ServingPeerMonitor;
 use crate::observer::MemberObserver;
-use crate::snapshot::ObservationSnapshot;
-use crate::stall::StallStatus;
-
-/// Maximum interval between observations. A request can trigger one sooner.
-pub(crate) const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
+use crate::snapshot::{OBSERVATION_INTERVAL, ObservationSnapshot};
+use crate::state::stall_status::StallStatus;
 
 /// Observes the local member every second, or sooner on request, and publishes the result with the member's health.
 pub(crate) struct ObservationLoop {

@@ -32,6 +32,7 @@ use crate::routes::{
     cf_status, commands, dashboard, data_check, definition_digests, eviction, guide, incident_report, maintenance,
     metrics, observation, relay, writer,
 };
+use crate::startup::start_threads;
 use crate::state::AgentState;
 
 /// Timeout for a request, including reading its body.
@@ -50,7 +51,7 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
     let listener = std::net::TcpListener::bind(address).with_context(|| format!("could not listen on {address}"))?;
     SockRef::from(&listener).set_tcp_mss(MAX_SEGMENT_BYTES).context("could not limit the segment size")?;
     listener.set_nonblocking(true).context("could not prepare the listener")?;
-    let agent = AgentState::start(config, member, config_dirs)?;
+    let agent = start_threads(config, member, config_dirs)?;
     let shared_poll = Arc::clone(&agent.cluster_poll);
     let peers = move || latest_poll(&shared_poll).map(|poll| poll.peers.clone()).unwrap_or_default();
     spawn_scheduler(

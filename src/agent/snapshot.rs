@@ -8,6 +8,8 @@ use protocol::types::observation::Observation;
 
 use crate::observer::global_status::GlobalStatus;
 
+/// Maximum interval between observations. A request can trigger one sooner.
+pub(crate) const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum age of the local member's observation. An older one is treated as missing.
 pub(crate) const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(11);
 

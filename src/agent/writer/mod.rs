@@ -3,12 +3,11 @@
 
 mod lost_holder;
 mod quorum_watch;
-pub(crate) mod requests;
 pub(crate) mod server_gate;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -21,20 +20,20 @@ use host::{log, sql};
 use protocol::rules::health::MemberHealth;
 use protocol::rules::writer::candidacy::{CandidacyFacts, evaluate_candidacy};
 use protocol::rules::writer::grace::{GraceState, SessionGrace};
-use protocol::rules::writer::handover::{HandoverFacts, HandoverTracker};
+use protocol::rules::writer::handover::HandoverFacts;
 use protocol::rules::writer::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use protocol::types::cluster_topology::Member;
 use protocol::types::epoch::EpochHistory;
-use protocol::types::stall::WriterFault;
 use protocol::types::writer::{Candidacy, ProxyContact, ReadOnlyMode, WriterPhase, WriterStatus, WriterView};
 use serde_json::json;
 use tokio::sync::watch;
 
 use self::lost_holder::LostHolder;
-use self::requests::{DrainRequest, WriterRequests};
 use self::server_gate::ServerGate;
 use crate::failure_log::FailureLog;
 use crate::state::AgentState;
+use crate::state::writer_handle::WriterChannels;
+use crate::state::writer_requests::DrainRequest;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Poll interval while the role is about to move. It adds to the clients' pause.
@@ -43,58 +42,6 @@ const FAST_POLL_PERIOD: Duration = Duration::from_secs(3);
 /// Interval at which a standby asks its peers whether the writer has closed, in case the announcement was lost.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The rest of the agent's view of the writer thread.
-#[derive(Debug)]
-pub(crate) struct WriterHandle {
-    /// `None` before the first poll, and in a deployment that elects no writer.
-    pub(crate) status: watch::Receiver<Option<WriterStatus>>,
-    pub(crate) requests: WriterRequests,
-    wake: SyncSender<()>,
-    /// Shared, so that a handover becomes overdue even while the thread waits for the server.
-    handover: Mutex<HandoverTracker>,
-    /// The instant from which the pure timers count.
-    origin: Instant,
-}
-
-impl WriterHandle {
-    pub(crate) fn new() -> (WriterHandle, WriterChannels) {
-        let ((publish, status), (wake, wakeups)) = (watch::channel(None), sync_channel(1));
-        let handle = WriterHandle {
-            status,
-            requests: WriterRequests::default(),
-            wake,
-            handover: Mutex::default(),
-            origin: Instant::now(),
-        };
-        (handle, WriterChannels { publish, wakeups })
-    }
-
-    /// Makes the thread poll at once, and frequently for the next seconds.
-    pub(crate) fn expect_change(&self) {
-        // If the channel is full, a wakeup is already pending.
-        let _ = self.wake.try_send(());
-    }
-
-    fn handover(&self) -> MutexGuard<'_, HandoverTracker> {
-        self.handover.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns the fault for which this member should have handed over the role by now.
-    pub(crate) fn overdue_handover(&self) -> Option<WriterFault> {
-        self.handover().overdue(self.origin.elapsed())
-    }
-
-    pub(crate) fn may_be_open(&self) -> bool {
-        self.status.borrow().as_ref().is_some_and(|status| status.phase != WriterPhase::Closed)
-    }
-}
-
-/// The thread's ends of the channels in a [`WriterHandle`].
-pub(crate) struct WriterChannels {
-    publish: watch::Sender<Option<WriterStatus>>,
-    wakeups: Receiver<()>,
-}
 
 /// Starts the thread, unless all members accept writes and no member needs to be chosen for scheduled events.
 pub(crate) fn spawn(agent: &Arc<AgentState>, channels: WriterChannels) -> std::io::Result<()> {

@@ -1,8 +1,12 @@
-//! The state that the agent's handlers share, and the start of the threads that keep it current.
+//! The state that the agent's threads and handlers share. It depends on none of the threads that use it.
+
+pub(crate) mod stall_status;
+pub(crate) mod writer_handle;
+pub(crate) mod writer_requests;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -13,30 +17,25 @@ use host::net::control_socket;
 use host::sql;
 use host::state::journal::Journal;
 use protocol::maintenance::ClusterMaintenance;
-use protocol::rules::data_rank::data_rank;
-use protocol::rules::health::{HealthPolicy, MemberHealth};
+use protocol::rules::health::MemberHealth;
 use protocol::rules::stall::must_suspend_writes;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::SqlProbe;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::causal_read::CausalReader;
-use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
-use super::config::AgentConfig;
-use super::maintenance::MaintenanceManager;
-use super::serving_peer_monitors::{BetterPeerMonitor, ServingPeerMonitor};
+use self::stall_status::StallStatus;
+use self::writer_handle::WriterHandle;
+use crate::causal_read::CausalReader;
+use crate::cluster_poller::{DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
 use crate::http::credentials::BasicAuthCredentials;
-use crate::observation_loop::{OBSERVATION_INTERVAL, ObservationLoop};
-use crate::observer::MemberObserver;
-use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
-use crate::stall::{self, StallStatus};
-use crate::writer::{self, WriterHandle};
+use crate::maintenance::MaintenanceManager;
+use crate::serving_peer_monitors::BetterPeerMonitor;
+use crate::snapshot::{MAX_OBSERVATION_AGE, OBSERVATION_INTERVAL, ObservationSnapshot};
 
 /// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
 const FRESH_OBSERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
 
-/// State shared by the agent's HTTP handlers.
 #[derive(Debug)]
 pub(crate) struct AgentState {
     pub(crate) member_config: MemberConfig,
@@ -47,80 +46,16 @@ pub(crate) struct AgentState {
     pub(crate) stall: watch::Receiver<StallStatus>,
     pub(crate) consistency: Arc<ConsistencyStore>,
     pub(crate) definitions: Arc<DefinitionMonitor>,
-    better_peer: BetterPeerMonitor,
-    causal_reader: CausalReader,
+    pub(crate) better_peer: BetterPeerMonitor,
+    pub(crate) causal_reader: CausalReader,
     pub(crate) instance_id: String,
     pub(crate) credentials: BasicAuthCredentials,
-    wake_observer: SyncSender<()>,
-    snapshot: watch::Receiver<Option<Arc<ObservationSnapshot>>>,
+    pub(crate) wake_observer: SyncSender<()>,
+    pub(crate) snapshot: watch::Receiver<Option<Arc<ObservationSnapshot>>>,
     pub(crate) cluster_poll: SharedClusterPoll,
 }
 
 impl AgentState {
-    pub(crate) fn start(
-        config: &AgentConfig,
-        member_config: MemberConfig,
-        config_dirs: Vec<PathBuf>,
-    ) -> Result<Arc<AgentState>> {
-        let instance_id = member_config.self_and_peers()?.0.id.clone();
-        let observer = MemberObserver::from_config(member_config.clone())?;
-        let maintenance = MaintenanceManager::spawn(&member_config)?;
-        let (wake_observer, wakeups) = sync_channel::<()>(1);
-        let (publish, snapshot) = watch::channel(None);
-        let policy = HealthPolicy {
-            available_when_donor: config.available_when_donor,
-            available_when_read_only: config.available_when_read_only,
-        };
-        let own = snapshot.clone();
-        let recent = move || own.borrow().clone().filter(|s: &Arc<ObservationSnapshot>| s.age() < MAX_OBSERVATION_AGE);
-        let cluster_poll = cluster_poller::spawn_cluster_poller(member_config.clone(), policy, recent.clone())?;
-        let own = recent.clone();
-        let own_rank = move || own().map(|s| data_rank(&s.observation));
-        let better_peer = BetterPeerMonitor::spawn(member_config.clone(), policy, own_rank)?;
-        let is_refusing_clients =
-            move || recent().is_some_and(|s| s.observation.out_of_rotation || s.health.state.is_write_impaired());
-        let serving_peer =
-            ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
-        let (writer, writer_channels) = WriterHandle::new();
-        crate::scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
-        let ((publish_stall, stall), disk_probe) =
-            (watch::channel(StallStatus::default()), Arc::clone(&observer.store_probe));
-        let observation_loop = ObservationLoop {
-            observer,
-            policy,
-            stall: stall.clone(),
-            serving_peer,
-            cluster_poll: Arc::clone(&cluster_poll),
-            writer: writer.status.clone(),
-        };
-        std::thread::Builder::new().name("observer".into()).spawn(move || observation_loop.run(&publish, &wakeups))?;
-        let credentials =
-            BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref())
-                .with_monitoring(config.monitoring_password.as_ref());
-        let consistency = Arc::new(ConsistencyStore::open(&member_config.paths.state_dir));
-        let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency))?;
-        let agent = Arc::new(AgentState {
-            causal_reader: CausalReader::spawn(&member_config)?,
-            member_config,
-            deployment: config.deployment.clone(),
-            config_dirs,
-            maintenance,
-            writer,
-            stall,
-            consistency,
-            definitions,
-            better_peer,
-            instance_id,
-            credentials,
-            wake_observer,
-            snapshot,
-            cluster_poll,
-        });
-        writer::spawn(&agent, writer_channels)?;
-        stall::spawn(&agent, disk_probe, publish_stall)?;
-        Ok(agent)
-    }
-
     /// Starts a new observation, without waiting for it.
     pub(crate) fn observe_soon(&self) {
         // If the channel is full, a wakeup is already pending.

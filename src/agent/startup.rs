@@ -1,0 +1,89 @@
+//! Starts the agent's threads, and connects them to the state that they share with the handlers.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::mpsc::sync_channel;
+
+use anyhow::Result;
+use consistency::definitions::DefinitionMonitor;
+use consistency::store::ConsistencyStore;
+use host::config::MemberConfig;
+use protocol::rules::data_rank::data_rank;
+use protocol::rules::health::HealthPolicy;
+use tokio::sync::watch;
+
+use crate::causal_read::CausalReader;
+use crate::config::AgentConfig;
+use crate::http::credentials::BasicAuthCredentials;
+use crate::maintenance::MaintenanceManager;
+use crate::observation_loop::ObservationLoop;
+use crate::observer::MemberObserver;
+use crate::serving_peer_monitors::{BetterPeerMonitor, ServingPeerMonitor};
+use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
+use crate::state::AgentState;
+use crate::state::stall_status::StallStatus;
+use crate::state::writer_handle::WriterHandle;
+use crate::{cluster_poller, scheduled_events, stall, writer};
+
+pub(crate) fn start_threads(
+    config: &AgentConfig,
+    member_config: MemberConfig,
+    config_dirs: Vec<PathBuf>,
+) -> Result<Arc<AgentState>> {
+    let instance_id = member_config.self_and_peers()?.0.id.clone();
+    let observer = MemberObserver::from_config(member_config.clone())?;
+    let maintenance = MaintenanceManager::spawn(&member_config)?;
+    let (wake_observer, wakeups) = sync_channel::<()>(1);
+    let (publish, snapshot) = watch::channel(None);
+    let policy = HealthPolicy {
+        available_when_donor: config.available_when_donor,
+        available_when_read_only: config.available_when_read_only,
+    };
+    let own = snapshot.clone();
+    let recent = move || own.borrow().clone().filter(|s: &Arc<ObservationSnapshot>| s.age() < MAX_OBSERVATION_AGE);
+    let cluster_poll = cluster_poller::spawn_cluster_poller(member_config.clone(), policy, recent.clone())?;
+    let own = recent.clone();
+    let own_rank = move || own().map(|s| data_rank(&s.observation));
+    let better_peer = BetterPeerMonitor::spawn(member_config.clone(), policy, own_rank)?;
+    let is_refusing_clients =
+        move || recent().is_some_and(|s| s.observation.out_of_rotation || s.health.state.is_write_impaired());
+    let serving_peer =
+        ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
+    let (writer, writer_channels) = WriterHandle::new();
+    scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
+    let ((publish_stall, stall), disk_probe) =
+        (watch::channel(StallStatus::default()), Arc::clone(&observer.store_probe));
+    let observation_loop = ObservationLoop {
+        observer,
+        policy,
+        stall: stall.clone(),
+        serving_peer,
+        cluster_poll: Arc::clone(&cluster_poll),
+        writer: writer.status.clone(),
+    };
+    std::thread::Builder::new().name("observer".into()).spawn(move || observation_loop.run(&publish, &wakeups))?;
+    let credentials = BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref())
+        .with_monitoring(config.monitoring_password.as_ref());
+    let consistency = Arc::new(ConsistencyStore::open(&member_config.paths.state_dir));
+    let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency))?;
+    let agent = Arc::new(AgentState {
+        causal_reader: CausalReader::spawn(&member_config)?,
+        member_config,
+        deployment: config.deployment.clone(),
+        config_dirs,
+        maintenance,
+        writer,
+        stall,
+        consistency,
+        definitions,
+        better_peer,
+        instance_id,
+        credentials,
+        wake_observer,
+        snapshot,
+        cluster_poll,
+    });
+    writer::spawn(&agent, writer_channels)?;
+    stall::spawn(&agent, disk_probe, publish_stall)?;
+    Ok(agent)
+}

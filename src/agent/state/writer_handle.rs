@@ -1,0 +1,63 @@
+//! The rest of the agent's view of the writer thread.
+
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use protocol::rules::writer::handover::HandoverTracker;
+use protocol::types::stall::WriterFault;
+use protocol::types::writer::{WriterPhase, WriterStatus};
+use tokio::sync::watch;
+
+use super::writer_requests::WriterRequests;
+
+#[derive(Debug)]
+pub(crate) struct WriterHandle {
+    /// `None` before the first poll, and in a deployment that elects no writer.
+    pub(crate) status: watch::Receiver<Option<WriterStatus>>,
+    pub(crate) requests: WriterRequests,
+    wake: SyncSender<()>,
+    /// Shared, so that a handover becomes overdue even while the thread waits for the server.
+    handover: Mutex<HandoverTracker>,
+    /// The instant from which the pure timers count.
+    pub(crate) origin: Instant,
+}
+
+impl WriterHandle {
+    pub(crate) fn new() -> (WriterHandle, WriterChannels) {
+        let ((publish, status), (wake, wakeups)) = (watch::channel(None), sync_channel(1));
+        let handle = WriterHandle {
+            status,
+            requests: WriterRequests::default(),
+            wake,
+            handover: Mutex::default(),
+            origin: Instant::now(),
+        };
+        (handle, WriterChannels { publish, wakeups })
+    }
+
+    /// Makes the thread poll at once, and frequently for the next seconds.
+    pub(crate) fn expect_change(&self) {
+        // If the channel is full, a wakeup is already pending.
+        let _ = self.wake.try_send(());
+    }
+
+    pub(crate) fn handover(&self) -> MutexGuard<'_, HandoverTracker> {
+        self.handover.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the fault for which this member should have handed over the role by now.
+    pub(crate) fn overdue_handover(&self) -> Option<WriterFault> {
+        self.handover().overdue(self.origin.elapsed())
+    }
+
+    pub(crate) fn may_be_open(&self) -> bool {
+        self.status.borrow().as_ref().is_some_and(|status| status.phase != WriterPhase::Closed)
+    }
+}
+
+/// The thread's ends of the channels in a [`WriterHandle`].
+pub(crate) struct WriterChannels {
+    pub(crate) publish: watch::Sender<Option<WriterStatus>>,
+    pub(crate) wakeups: Receiver<()>,
+}

@@ -1,6 +1,7 @@
 //! The thread that takes the local member out of the cluster while it blocks the others. [`protocol::rules::stall`]
 //! decides. The thread waits neither for the persistent disk nor for the observer, because both may hang.
 
+mod local_server;
 mod sampler;
 
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use protocol::types::stall::{StallCause, WriteStall};
 use serde_json::json;
 use tokio::sync::watch;
 
+use self::local_server::LocalServer;
 use self::sampler::StallSampler;
 use crate::failure_log::FailureLog;
 use crate::observer::disk_probe::DiskWriteProbe;
@@ -32,6 +34,7 @@ pub(crate) fn spawn(
 ) -> std::io::Result<()> {
     let watchdog = StallWatchdog {
         agent: Arc::clone(agent),
+        server: LocalServer::new(agent.member_config.clone()),
         sampler: StallSampler::new(Arc::clone(agent), disk_probe),
         tracker: StallTracker::new(agent.member_config.timeouts.stalled_member),
         publish,
@@ -42,6 +45,7 @@ pub(crate) fn spawn(
 
 struct StallWatchdog {
     agent: Arc<AgentState>,
+    server: LocalServer,
     sampler: StallSampler,
     tracker: StallTracker,
     publish: watch::Sender<StallStatus>,
@@ -59,7 +63,7 @@ impl StallWatchdog {
     }
 
     fn poll(&mut self) -> Result<()> {
-        match self.sampler.sample() {
+        match self.sampler.sample(&mut self.server) {
             Ok(Some(sample)) => self.on_sample(&sample),
             Ok(None) => {
                 self.tracker.on_server_down(self.origin.elapsed());
@@ -86,7 +90,7 @@ impl StallWatchdog {
                 self.kill_server("temporary tables have filled the disk".into())
             }
             Some((StallCommand::Rejoin, _)) => {
-                self.sampler.rejoin()?;
+                self.server.rejoin()?;
                 self.agent.report(|journal| {
                     log::info("stall.ended", &[]);
                     journal.record_event("stall.ended", json!({}));
@@ -128,7 +132,7 @@ impl StallWatchdog {
             log::error("stall.removed", &[("cause", &cause), ("reason", &reason)]);
             journal.record_event("stall.removed", json!({"cause": cause, "reason": reason}));
         });
-        if let Err(error) = self.sampler.isolate() {
+        if let Err(error) = self.server.isolate() {
             return self.kill_server(format!("{error:#}"));
         }
         if stall.cause.is_disk() || stall.cause == StallCause::Flapping || sample.wsrep.is_none() {
@@ -147,7 +151,7 @@ impl StallWatchdog {
 
     /// A blocked server does not shut down. monit restarts it, as after any crash.
     fn kill_server(&mut self, reason: String) -> Result<()> {
-        self.sampler.kill_server()?;
+        self.server.kill()?;
         self.agent.report(move |journal| {
             log::error("stall.server_killed", &[("reason", &reason)]);
             journal.record_event("stall.server_killed", json!({"reason": reason}));

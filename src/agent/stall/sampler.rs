@@ -3,18 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use galera::processlist::ProcesslistSession;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
-use host::processes::{ProcessHandle, ThreadActivity, disk_write_bytes, find_mariadbd};
+use host::processes::{ProcessHandle, ThreadActivity, disk_write_bytes};
 use host::sql::{self, to_readable_error};
-use host::state::server_marker::ServerMarker;
-use mysql::Conn;
 use mysql::prelude::Queryable;
-use nix::sys::signal::Signal;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::rules::disk_reserve::would_restart_make_room;
 use protocol::rules::stall::obstacle::{ReplicationActivity, find_obstacle};
@@ -24,17 +20,13 @@ use protocol::rules::stall::{is_unreachable_for_peers, is_vote_needed};
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use protocol::types::stall::StallCause;
 
+use super::local_server::{LocalServer, STATEMENT_TIMEOUT};
 use crate::observer::disk_probe::DiskWriteProbe;
 use crate::state::AgentState;
 
-const STATEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Keeps one connection to the server, so that slow logins do not look like a stall.
 pub(super) struct StallSampler {
     agent: Arc<AgentState>,
     disk_probe: Arc<DiskWriteProbe>,
-    server: Option<ProcessHandle>,
-    connection: Option<Conn>,
     meter: ProgressMeter,
     /// By session ID and query ID.
     threads: BTreeMap<(u64, u64), ThreadActivity>,
@@ -43,23 +35,19 @@ pub(super) struct StallSampler {
 impl StallSampler {
     pub(super) fn new(agent: Arc<AgentState>, disk_probe: Arc<DiskWriteProbe>) -> StallSampler {
         let threads = BTreeMap::new();
-        StallSampler { agent, disk_probe, server: None, connection: None, meter: ProgressMeter::default(), threads }
+        StallSampler { agent, disk_probe, meter: ProgressMeter::default(), threads }
     }
 
     /// Returns `None` if the server is down, starting or shutting down.
-    pub(super) fn sample(&mut self) -> Result<Option<StallSample>> {
+    pub(super) fn sample(&mut self, server: &mut LocalServer) -> Result<Option<StallSample>> {
         let agent = Arc::clone(&self.agent);
         let (config, snapshot) = (&agent.member_config, agent.snapshot_of_any_age());
         let observation = snapshot.as_ref().map(|snapshot| &snapshot.observation);
-        if self.server.take_if(|server| !server.is_alive()).is_some() {
-            self.connection = None;
-            return Ok(None);
-        }
-        self.server = self.server.or_else(|| find_mariadbd(&config.mariadb.defaults_file).map(|(server, _)| server));
-        let Some(server) = self.server.filter(|_| !observation.is_some_and(|o| o.is_server_starting())) else {
+        let Some(process) = server.find_process().filter(|_| !observation.is_some_and(|o| o.is_server_starting()))
+        else {
             return Ok(None);
         };
-        let wsrep = match self.query(sql::query_wsrep_status) {
+        let wsrep = match server.query(sql::query_wsrep_status) {
             Ok((None, _)) => return Ok(None),
             Ok((wsrep, _)) => wsrep,
             Err(error) => match sql::classify_error(&error) {
@@ -73,20 +61,20 @@ impl StallSampler {
         let poll = agent.latest_cluster_poll();
         let peers = poll.as_ref().map_or(&[][..], |poll| &poll.peers);
         let reading = ServerReading {
-            wsrep: wsrep.map(|wsrep| wsrep.with_self_isolation(self.marker().is_set())),
+            wsrep: wsrep.map(|wsrep| wsrep.with_self_isolation(server.is_isolated())),
             disk_fault: match observation.is_some_and(|o| o.monitoring.host.is_disk_full()) {
                 true => Some(StallCause::DiskFull),
                 false => self.disk_probe.poll(&config.paths.state_dir).error.map(StallCause::DiskFault),
             },
             peer_seqno: highest_peer_seqno(peers),
-            written_bytes: disk_write_bytes(server.pid),
+            written_bytes: disk_write_bytes(process.pid),
             is_removed: agent.stall.borrow().is_removed(),
         };
         let (progress, known) = (self.meter.on_reading(&reading), self.sample_without_server());
         let obstacle = match (progress.obstacle, &reading.wsrep) {
             (EvidentObstacle::Found(cause), _) => Some(cause),
             (EvidentObstacle::InProcessList, Some(wsrep)) => {
-                let activity = self.read_activity(server, is_behind(wsrep, peers));
+                let activity = self.read_activity(server, process, is_behind(wsrep, peers));
                 find_obstacle(&ReplicationActivity {
                     is_ddl_in_progress: known.is_ddl_in_progress,
                     is_being_copied: observation.is_some_and(is_being_copied),
@@ -136,18 +124,23 @@ impl StallSampler {
         snapshot.observation.wsrep.clone()
     }
 
-    fn read_activity(&mut self, server: ProcessHandle, is_behind: bool) -> mysql::Result<ReplicationActivity> {
-        let mut sessions = self.query(sql::query_sessions)?;
+    fn read_activity(
+        &mut self,
+        server: &mut LocalServer,
+        process: ProcessHandle,
+        is_behind: bool,
+    ) -> mysql::Result<ReplicationActivity> {
+        let mut sessions = server.query(sql::query_sessions)?;
         sessions.retain(|session| session.is_applier() || session.command != "Sleep");
         let row_lock_query =
             "SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'";
-        let row_lock_waiters = if is_behind { self.query(|c| c.query(row_lock_query))? } else { Vec::new() };
+        let row_lock_waiters = if is_behind { server.query(|c| c.query(row_lock_query))? } else { Vec::new() };
         let previous = std::mem::take(&mut self.threads);
         let mut has_worked = |session: &ProcesslistSession| {
             // An applier has a new query ID for each event of a write set.
             let key = (session.id, if session.is_applier() { 0 } else { session.query_id });
             // Without the thread's ID or the kernel's statistics, only a lock shows that an applier is blocked.
-            let Some(current) = ThreadActivity::read(server.pid, session.os_thread_id) else {
+            let Some(current) = ThreadActivity::read(process.pid, session.os_thread_id) else {
                 return session.is_applier() && !session.is_waiting_for_lock();
             };
             self.threads.insert(key, current);
@@ -155,46 +148,6 @@ impl StallSampler {
         };
         let working = sessions.iter().filter(|session| has_worked(session)).map(|session| session.id).collect();
         Ok(ReplicationActivity { sessions, working, row_lock_waiters, is_behind, ..ReplicationActivity::default() })
-    }
-
-    fn marker(&self) -> ServerMarker {
-        ServerMarker::isolation(&self.agent.member_config.paths.run_dir)
-    }
-
-    /// Cuts the server's Galera connections. The setting ends with the process.
-    pub(super) fn isolate(&mut self) -> Result<()> {
-        self.marker().set(self.server.context("mariadbd has exited")?.process_id())?;
-        self.set_isolated(true)
-    }
-
-    pub(super) fn rejoin(&mut self) -> Result<()> {
-        self.set_isolated(false)?;
-        self.marker().remove()
-    }
-
-    fn set_isolated(&mut self, is_isolated: bool) -> Result<()> {
-        let statement = format!("SET GLOBAL wsrep_provider_options = 'gmcast.isolate={}'", u8::from(is_isolated));
-        self.query(|c| c.query_drop(statement)).map_err(to_readable_error).context("could not set gmcast.isolate")
-    }
-
-    /// Kills the process from which the last sample was taken.
-    pub(super) fn kill_server(&self) -> Result<()> {
-        self.server.map_or(Ok(()), |server| server.send_signal(Signal::SIGKILL))
-    }
-
-    fn query<T>(&mut self, run: impl FnOnce(&mut Conn) -> mysql::Result<T>) -> mysql::Result<T> {
-        let mut connection = self.connection.take().map_or_else(|| self.connect(), Ok)?;
-        let result = run(&mut connection);
-        self.connection = matches!(result, Ok(_) | Err(mysql::Error::MySqlError(_))).then_some(connection);
-        result
-    }
-
-    fn connect(&self) -> mysql::Result<Conn> {
-        let server = &self.agent.member_config.mariadb;
-        let mut connection = sql::connect_long_lived(&server.socket, &server.admin_user, STATEMENT_TIMEOUT)?;
-        // Otherwise queries fail once the member has left.
-        connection.query_drop("SET SESSION wsrep_on = OFF")?;
-        Ok(connection)
     }
 }
 

@@ -7,7 +7,7 @@
 //! - [`coordinator`]: bootstraps the cluster, for the bootstrap errand, an automatic bootstrap or a restore.
 //! - [`bosh_hooks`]: drain and the other BOSH lifecycle hooks of the `mariadb` job.
 //! - [`deploy_checks`]: what those hooks check before and after a start.
-//! - [`view_change`]: keeps a former writer from rejoining while it accepts writes.
+//! - [`writer_fence`]: keeps a former writer from rejoining while it accepts writes.
 //!
 //! Incident reports are plugged in through [`coordinator::IncidentRecorder`].
 
@@ -16,4 +16,4 @@ pub mod coordinator;
 pub mod daemon;
 pub mod deploy_checks;
 pub mod quarantine;
-pub mod view_change;
+pub mod writer_fence;

@@ -21,7 +21,7 @@ use supervisor::deploy_checks::cluster_name_check::check_cluster_name;
 use supervisor::deploy_checks::group_name_check::ensure_group_not_renamed;
 use supervisor::deploy_checks::option_check::{self, ensure_my_cnf_valid_for_11_8};
 use supervisor::deploy_checks::release_check::{OLDEST_COMPATIBLE_RELEASE, ensure_peers_compatible};
-use supervisor::view_change;
+use supervisor::writer_fence;
 
 /// Runs a BOSH lifecycle hook of the mariadb job.
 ///
@@ -100,7 +100,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         BoshHook::PostDeploy => post_deploy::run_post_deploy(&config),
         BoshHook::PreStop => run_pre_stop(&config),
         BoshHook::PostStop => post_stop::run_post_stop(&config),
-        BoshHook::QuorumLost => view_change::ensure_server_closed(&config).map(|()| ProgramExit::Done),
+        BoshHook::QuorumLost => writer_fence::ensure_server_closed(&config).map(|()| ProgramExit::Done),
     }
 }
 

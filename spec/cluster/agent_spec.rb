@@ -208,7 +208,12 @@ RSpec.describe 'the agent API', type: :cluster do
   it 'rotates its password in a rolling deploy while all members stay reachable' do
     old, new = credentials(0).last, 'the new one'
     status_with = ->(password) { lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-u', "galera-agent:#{password}", "http://#{lab.address(2)}:9200/v1/observation").out }
-    lab.deploy(properties: { 'galera-agent.password' => new, 'galera-agent.previous_password' => old })
+    lab.deploy(properties: { 'galera-agent.password' => new, 'galera-agent.previous_password' => old }, first: 1)
+    expect(lab.members.map { |member| credentials(member).last }).to contain_exactly(new, old, old)
+    lab.members.each do |member|
+      wait("#{member} to reach all others") { ctl(member, 'status').then { |it| it.ok? && !it.text.include?('NetworkFault') } }
+    end
+    lab.deploy
     expect([new, old, 'neither'].map(&status_with)).to eq(%w[200 200 401])
     lab.deploy(properties: { 'galera-agent.password' => new })
     expect([new, old].map(&status_with)).to eq(%w[200 401])

@@ -93,11 +93,13 @@ mod tests {
 
     #[test]
     fn link_is_created_once_and_only_in_a_safe_place() {
-        if !nix::unistd::Uid::effective().is_root() {
-            return;
-        }
         let dir = tempfile::tempdir().unwrap();
         let (link, install) = (dir.path().join("galera-ctl"), || add_to_path(dir.path(), dir.path()));
+        if !nix::unistd::Uid::effective().is_root() {
+            // The directory then belongs to this user, so only the refusal can be checked.
+            assert!(install().unwrap_err().to_string().contains("users other than root"));
+            return assert!(!link.is_symlink());
+        }
         install().and_then(|()| install()).unwrap();
         assert_eq!(fs::read_link(&link).unwrap(), Path::new(CTL_PATH));
         assert_eq!(fs::read_to_string(dir.path().join("galera-ctl.sh")).unwrap(), PROFILE_SCRIPT);

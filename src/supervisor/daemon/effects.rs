@@ -91,3 +91,62 @@ fn abandon_datadir(datadir: &DataDir, options: &AbandonOptions) -> Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::process::CommandExt;
+    use std::path::{Path, PathBuf};
+    use std::process::{Command, Stdio};
+    use std::sync::Arc;
+    use std::sync::mpsc::channel;
+    use std::time::Duration;
+
+    use host::config::{self, MemberConfig};
+
+    use super::*;
+    use crate::coordinator::{IncidentRecorder, IncidentReportRequest};
+    use crate::daemon::EventSender;
+
+    struct NoRecorder;
+
+    impl IncidentRecorder for NoRecorder {
+        fn has_report_newer_than(&self, _: &Path, _: Duration) -> bool {
+            false
+        }
+
+        fn save_report(&self, _: IncidentReportRequest, _: &dyn Fn(&Path)) -> Result<PathBuf> {
+            bail!("not expected")
+        }
+    }
+
+    #[test]
+    fn only_state_is_written_under_an_externally_started_server() {
+        let dir = tempfile::tempdir().unwrap();
+        let (file, golden) = (dir.path().join("member.yml"), include_str!("../../../spec/golden/member.json"));
+        fs::write(&file, golden.replace("/var/vcap", &dir.path().display().to_string())).unwrap();
+        let config: Arc<MemberConfig> = Arc::new(config::load(&file).unwrap());
+        let table = config.mariadb.data_dir.join("ibdata1");
+        for directory in [&config.mariadb.data_dir, &config.paths.state_dir] {
+            fs::create_dir_all(directory).unwrap();
+        }
+        fs::write(&table, "rows").unwrap();
+        let mut executor = SupervisorExecutor::new(Arc::clone(&config), EventSender(channel().0), &NoRecorder).unwrap();
+        let options = AbandonOptions { dir_suffix: ".abandoned".into(), delete: false };
+        let (save, abandon) = (Effect::SaveState(Box::default()), Effect::AbandonDatadir(options));
+
+        // This process has the command line of a server, and exits when its input is closed.
+        let defaults_file = format!("--defaults-file={}", config.mariadb.defaults_file.display());
+        let mut command = Command::new("sh");
+        command.arg0("mariadbd").args(["-c", "echo; read line", &defaults_file]);
+        let mut server = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        std::io::Read::read_exact(server.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+        let refused = executor.apply_effects(vec![save.clone(), abandon.clone()]);
+        let saved = executor.apply_effects(vec![save]);
+        server.wait().unwrap();
+
+        assert!(refused.error.unwrap().contains("started outside galera-start"));
+        assert_eq!((refused.applied.len(), saved.error, table.exists()), (0, None, true));
+        assert_eq!((executor.apply_effects(vec![abandon]).error, table.exists()), (None, false));
+    }
+}

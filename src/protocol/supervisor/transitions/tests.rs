@@ -1000,11 +1000,3 @@ fn backup_is_installed_last_and_only_if_state_uuid_matches() {
         assert_eq!(effects.map(|all| describe_effects(&member_state, &all)), expected.map(str::to_owned), "{case}");
     });
 }
-
-#[test]
-fn only_state_is_written_under_an_externally_started_server() {
-    assert!(
-        Effect::AbandonDatadir(AbandonOptions::default()).requires_stopped_server()
-            && !Effect::SaveState(Box::default()).requires_stopped_server()
-    );
-}

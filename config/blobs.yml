@@ -25,9 +25,9 @@ mariadb/libaio-0.3.113.tar.gz:
 mariadb/libedit-3.1-20250104.tar.gz:
   size: 546745
   sha: sha256:23792701694550a53720630cd1cd6167101b5773adddcb4104f7345b73a568ac
-mariadb/mariadb-10.11.18.tar.gz:
-  size: 114604451
-  sha: sha256:a46852c68075be7c31c7b33fee233c5b5a00c8c28117f5204d124e4f2fd56fa8
+mariadb/mariadb-10.11.19.tar.gz:
+  size: 114812324
+  sha: sha256:b8e543ee69d380fb1cfd563226f49e0fe96e4d67e7b7a9045ee514a168ed2066
 mariadb/mariadb-11.8.10+ds.tar.xz:
   size: 42353460
   sha: sha256:1eea13a37198cdcbf0965355c2a1deaad99128781a3a6d0b12de4286753a686f

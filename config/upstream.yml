@@ -72,9 +72,9 @@ mariadb/libedit-3.1-20250104.tar.gz:
   shipped: true
   source: libedit
   url: https://www.thrysoee.dk/editline/libedit-%{date}-3.1.tar.gz
-mariadb/mariadb-10.11.18.tar.gz:
+mariadb/mariadb-10.11.19.tar.gz:
   name: 'MariaDB'
-  version: '10.11.18'
+  version: '10.11.19'
   license: GPL-2.0-only AND LGPL-2.1-or-later
   shipped: true
   note: "10.11 has long-term support until February 2028. All tests run on this series."

@@ -55,20 +55,19 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/release unpack ../blobstore/blobstore.tar blobs; ci/test; ci/test --extended']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/release unpack ../blobstore/blobstore.tar blobs; ci/test']}
 
-# The `test` job uses Debian's MariaDB. This job ensures that the packaged servers compile and run before a release.
-- name: packages
+- name: qualify
   serial: true
   plan:
   - {get: midnight, trigger: true}
   - {get: repo, passed: [test]}
   - {get: image}
   - {get: blobstore}
-  - task: compile
+  - task: qualify
     image: image
     privileged: true
-    timeout: 6h
+    timeout: 48h
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
@@ -79,46 +78,16 @@ jobs:
         - -euc
         - |
           ci/setup all
+          rustup toolchain install nightly --profile minimal
+          cargo install --locked cargo-fuzz cargo-mutants
           ci/release unpack ../blobstore/blobstore.tar blobs
-          ci/release blobs
-          ci/release compile galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat
-          ci/test packages
-          LAB_SERIES=11.8 ci/test --only compiled_packages
-
-- name: nightly
-  serial: true
-  plan:
-  - {get: midnight, trigger: true}
-  - {get: repo, passed: [test]}
-  - {get: image}
-  - {get: blobstore}
-  - task: long-test
-    # The commands run sequentially. A failure does not stop the remaining ones.
-    across:
-    - var: command
-      values:
-      - ci/release deny
-      - cargo build --locked --release; ci/release blobs galera-4; ci/release compile galera-4; ci/chaos 100
-      - export LAB_SERIES=11.8; ci/test; ci/test --extended
-      - ci/test integrations
-      - ci/test stemcell noble
-      - ci/test update
-      - ci/test chaos
-      - ci/test model 600
-      - cargo install --locked cargo-mutants; ci/test mutants
-      - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/test fuzz 10
-    image: image
-    privileged: true
-    timeout: 8h
-    config:
-      platform: linux
-      inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/setup all; ci/release unpack ../blobstore/blobstore.tar blobs; ((.:command))']}
+          ci/release deny
+          ci/release qualify
 
 - name: final-release
   serial: true
   plan:
-  - {get: repo, passed: [packages]}
+  - {get: repo, passed: [qualify]}
   - {get: image}
   - {get: blobstore}
   - task: release

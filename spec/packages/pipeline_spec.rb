@@ -12,15 +12,13 @@ RSpec.describe 'ci/pipeline.yml' do
   # Maps each job to the shell commands of its tasks.
   let(:commands) do
     plans.transform_values do |plan|
-      plan.select { |step| step['task'] }.flat_map do |task|
-        (task.dig('across', 0, 'values') || ['']).map { |value| task.dig('config', 'run', 'args').last.sub('((.:command))', value) }
-      end.join("\n")
+      plan.select { |step| step['task'] }.map { |task| task.dig('config', 'run', 'args').last }.join("\n")
     end
   end
 
   it 'calls only existing scripts, with options that they support' do
     calls = commands.values.join("\n").scan(%r{(ci/[^\s;]+)([^;\n]*)})
-    expect(calls.map(&:first)).to include('ci/test', 'ci/chaos', 'ci/release')
+    expect(calls.map(&:first)).to include('ci/test', 'ci/release')
     calls.each do |script, arguments|
       expect(File.executable?(File.join(RELEASE_DIR, script))).to be(true), "there is no #{script}"
       expect(arguments.scan(/--[a-z-]+/) - read(script).scan(/--[a-z-]+/)).to eq([])
@@ -40,11 +38,11 @@ RSpec.describe 'ci/pipeline.yml' do
     end
   end
 
-  it 'tests each commit, runs the long tests nightly, and releases only tested commits on a manual trigger' do
+  it 'tests each commit, qualifies one nightly, and releases only qualified commits on a manual trigger' do
     triggers = plans.transform_values { |plan| plan.filter_map { |step| step['get'] if step['trigger'] } }
-    expect(triggers).to eq('test' => ['repo'], 'packages' => ['midnight'], 'nightly' => ['midnight'], 'final-release' => [], 'compiled-release' => %w[tarball stemcell])
-    expect(plans.values_at('packages', 'final-release')).to match(%w[test packages].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
-    expect(commands['packages'][%r{ci/release compile (.*)}, 1].split).to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
+    expect(triggers).to eq('test' => ['repo'], 'qualify' => ['midnight'], 'final-release' => [], 'compiled-release' => %w[tarball stemcell])
+    expect(plans.values_at('qualify', 'final-release')).to match(%w[test qualify].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
+    expect(commands['qualify']).to end_with("ci/release qualify\n")
   end
 
   it 'uses exactly the variables listed in docs/development/pipeline.md' do

@@ -1,0 +1,65 @@
+# frozen_string_literal: true
+
+require 'yaml'
+require_relative 'qualification'
+
+# The checks of `ci/release qualify`. Long ones are split, because an interrupted check starts again.
+module Release
+  examples = { 'examples' => /^(\d+) examples?, / }
+  tests = { 'unit tests' => /^test result: \w+\. (\d+) passed/ }
+  schedules = { 'schedules' => /^seed \d+: ok/ }
+
+  rust = 'rustc --version | cut -d " " -f 1,2'
+  debian = <<~'SHELL'
+    version() { dpkg-query -W -f '${Version}' "$1" | sed -E 's/^[0-9]+://; s/[-+].*//'; }
+    echo "Debian's MariaDB $(version mariadb-server) and Galera $(version galera-4)"
+  SHELL
+  pins = YAML.load_file(File.expand_path('../../config/upstream.yml', __dir__))
+  pinned = ->(prefix) { pins.find { |path, _| path.start_with?(prefix) }.last.fetch('version') }
+  compiled = lambda do |series|
+    "echo 'compiled MariaDB #{pinned.call("mariadb/mariadb-#{series}.")} and Galera #{pinned.call('galera-4/galera')}'"
+  end
+
+  # Unless told otherwise, a lab also uses the packages that an earlier check has compiled.
+  on_debian = lambda do |name, command, counts = examples|
+    Check.new(name: name, command: "export LAB_COMPILED=; #{command}", counts: counts, versions: debian)
+  end
+  with_build = 'source ci/setup.d/build.sh; set_up_and_build test; export LAB_TIMEOUT_FACTOR=3'
+  # Fixed seeds make the row repeatable. Use ci/chaos to try new ones.
+  chaos_kinds = { 'operations' => '30 --seed 57000', 'transactions' => '20 --seed 101 --transactions',
+                  'stalls' => '15 --seed 1 --stalls', 'stale-node' => '15 --seed 1 --stale-node',
+                  'switchovers' => '10 --seed 50000 --switchovers', 'backups' => '10 --seed 41000 --backups' }
+  packages = 'galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat'
+  model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
+
+  CHECKS = [
+    on_debian.call('gate', 'ci/test', tests.merge(examples)),
+    *(1..6).map { |part| on_debian.call("extended-#{part}", "ci/test --extended #{part}/6", tests.merge(examples)) },
+    on_debian.call('integrations', 'ci/test integrations').tap do |check|
+      check.needs = { 'micromamba' => 'command -v micromamba' }
+      check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
+    end,
+    on_debian.call('update', 'ci/test update'),
+    on_debian.call('random-restores', "#{with_build}; ci/test random-restores --seed 1", { 'targets' => / s  ok / }),
+    on_debian.call('drivers', "#{with_build}; ci/test drivers"),
+    on_debian.call('applications', "#{with_build}; ci/test applications"),
+    *chaos_kinds.map do |kind, options|
+      on_debian.call("chaos-#{kind}", "#{with_build}; ci/chaos #{options} --within 180", schedules)
+    end,
+    Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
+    Check.new(name: 'mutants', command: 'ci/test mutants', counts: { 'mutants' => /^(\d+) mutants: / }, versions: rust,
+              needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),
+    Check.new(name: 'fuzz', command: 'ci/test fuzz 2', counts: { 'executions' => / (\d+) executions/ },
+              versions: rust.sub('rustc', 'rustc +nightly'),
+              needs: { 'cargo-fuzz' => 'command -v cargo-fuzz', 'nightly Rust' => 'cargo +nightly --version' }),
+    Check.new(name: 'compile', command: "ci/setup packages; ci/release blobs; ci/release compile #{packages}",
+              versions: "#{compiled.call('10.11')} | tr '\\n' ';'; echo ' MariaDB #{pinned.call('mariadb/mariadb-11.8.')}'"),
+    Check.new(name: 'packages', command: 'ci/test packages', counts: examples, versions: compiled.call('10.11')),
+    *%w[10.11 11.8].map do |series|
+      Check.new(name: "compiled-#{series}", counts: examples, versions: compiled.call(series),
+                command: "LAB_SERIES=#{series} LAB_COMPILED=1 ci/test --clusters")
+    end,
+    Check.new(name: 'tarball', command: 'ci/release target/qualify/mariadb-galera.tgz', versions: 'bosh --version | head -n 1',
+              needs: { 'the BOSH CLI' => 'command -v bosh' })
+  ].freeze
+end

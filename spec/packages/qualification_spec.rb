@@ -1,0 +1,77 @@
+# frozen_string_literal: true
+
+require 'tmpdir'
+require_relative '../../ci/release.d/checks'
+
+RSpec.describe Release::Qualification do
+  around do |example|
+    Dir.mktmpdir do |root|
+      @root = root
+      File.write("#{root}/.gitignore", "target\n")
+      shell('git init --quiet; git add .')
+      commit
+      example.run
+    end
+  end
+
+  def shell(script) = system('sh', '-ec', script, chdir: @root, exception: true)
+  def commit = shell('git -c user.name=a -c user.email=a@example.com commit --quiet --allow-empty -m change')
+  def runs = File.readlines("#{@root}/target/runs", chomp: true)
+
+  def check(name, command = 'echo 2 examples', **options)
+    Release::Check.new(name: name, command: "echo #{name} >>target/runs; #{command}",
+                       counts: { 'examples' => /(\d+) examples/ }, **options)
+  end
+
+  def qualify(checks, *names, **options)
+    described_class.new(@root, checks, **options).tap do |qualification|
+      expect { qualification.run(names) }.to output.to_stderr
+    end
+  end
+
+  it 'reports as passed only a check that has run completely' do
+    checks = [check('good', 'echo 2 examples; echo 3 examples', versions: 'echo 10.11'),
+              check('bad', 'echo 1 examples; false'), check('empty', 'true'),
+              check('partial', 'echo 4 examples, 1 pending'), check('absent', needs: { 'bosh' => 'false' })]
+    qualification = qualify(checks)
+    expect(qualification.table.lines(chomp: true).drop(2).map { |line| line.sub(/\h{8}/, 'COMMIT') }).to eq(
+      ['| good | COMMIT | 5 examples | passed | 10.11 |',
+       '| bad | COMMIT | 1 examples | failed |  |',
+       '| empty | COMMIT |  | failed: it tested nothing |  |',
+       '| partial | COMMIT | 4 examples | not run: in part (1 pending) |  |',
+       '| absent | COMMIT |  | not run: needs bosh |  |']
+    )
+    exit_codes = [checks, checks.values_at(0, 4), checks.take(1)].map { |it| described_class.new(@root, it).exit_code }
+    expect(exit_codes).to eq([1, 3, 0])
+  end
+
+  it 'resumes with the checks that have not passed' do
+    checks = [check('first'), check('second', 'test -e target/fixed; echo 1 examples')]
+    qualify(checks)
+    shell('touch target/fixed')
+    expect([qualify(checks).exit_code, runs]).to eq([0, %w[first second second]])
+  end
+
+  it 'uses the results of another commit only on request, and says so' do
+    checks = [check('first'), check('second')]
+    qualify(checks)
+    commit
+    expect(qualify(checks, 'second', mix_commits: true)).to have_attributes(exit_code: 0, table: /different commits/)
+    expect(described_class.new(@root, checks)).to have_attributes(exit_code: 3, table: /first .* not run/)
+    expect([qualify(checks).exit_code, runs]).to eq([0, %w[first second second first]])
+  end
+
+  it 'refuses a checkout with changes, also if a check makes them' do
+    qualification = described_class.new(@root, [check('writing', 'echo 1 examples; touch stray')])
+    expect { qualification.run }.to raise_error(described_class::Refused, /stray/).and output.to_stderr
+    expect { described_class.new(@root, []) }.to raise_error(described_class::Refused, /stray/)
+    expect(qualification.table).to include('not run')
+  end
+
+  it 'compiles every package, and runs 100 chaos schedules' do
+    commands = Release::CHECKS.map(&:command).join("\n")
+    expect(commands[%r{ci/release compile (.*)}, 1].split)
+      .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
+    expect(commands.scan(%r{ci/chaos (\d+)}).sum { |count,| Integer(count) }).to eq(100)
+  end
+end

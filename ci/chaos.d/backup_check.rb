@@ -27,9 +27,13 @@ module Chaos
       since = -> { backup_names.reverse.drop_while { |name| name != @first_backup } }
       Lab.wait('a backup whose binlogs reach the present', 150, pause: 2) { binlogs_complete?(since.call.last) }
       @from = since.call.find { |name| binlogs_complete?(name) }
-      dump = Lab.wait('other backup commands on the VM to finish', 60, pause: 1) { run('dump', @from, '--to-end', '--database', 'chaos').then { |it| it unless it.status == 3 } }
+      dump = Lab.wait('other backup commands on the VM to finish', 60, pause: 1) do
+        attempt = run('dump', @from, '--to-end', '--database', 'chaos')
+        attempt unless attempt.status == 3
+      end
       return ["cannot restore #{@from}: #{dump.err}"] unless dump.ok?
-      TABLES.reject { |table| restored(dump.out, table) == live(table) }.map { |table| "chaos.#{table} differs after a restore from #{@from}" }
+      differing = TABLES.reject { |table| restored(dump.out, table) == live(table) }
+      differing.map { |table| "chaos.#{table} differs after a restore from #{@from}" }
     end
 
     def to_s = @from == @first_backup ? 'restored through all faults' : 'restored from a later backup'
@@ -40,7 +44,10 @@ module Chaos
     def run(*arguments) = @lab.exec(member, 'galera-ctl', 'backup', *arguments, limit: 180)
     def backup_names = run('list').out.scan(/^\d{8}T\S+$/)
     def live(table) = @lab.sql(member, "SELECT * FROM chaos.#{table}").out.tr("\t", ',').lines(chomp: true).sort
-    def restored(dump, table) = dump.scan(/^INSERT INTO `#{table}` VALUES(.*?);$/m).join.delete("'").scan(/\((.*?)\)/).flatten.sort
+    def restored(dump, table)
+      values = dump.scan(/^INSERT INTO `#{table}` VALUES(.*?);$/m).join
+      values.delete("'").scan(/\((.*?)\)/).flatten.sort
+    end
 
     # True if the backup's binlogs include a write to the marker table, which was created after the workload stopped.
     def binlogs_complete?(name)

@@ -31,7 +31,8 @@ module Chaos
       thaw
       reader, @guard_input = IO.pipe
       script = "#{REQUIRE_IMAGE}; trap 'fsfreeze -u /var/vcap/store' EXIT; fsfreeze -f /var/vcap/store && cat"
-      @guard = Process.spawn('nsenter', '-t', vm.init_pid, '-m', 'timeout', '-s', 'INT', (seconds + 30).to_s, 'bash', '-c', script, in: reader, %i[out err] => File::NULL, pgroup: true)
+      in_vm = ['nsenter', '-t', vm.init_pid, '-m', 'timeout', '-s', 'INT', (seconds + 30).to_s]
+      @guard = Process.spawn(*in_vm, 'bash', '-c', script, in: reader, %i[out err] => File::NULL, pgroup: true)
       reader.close
     end
 

@@ -54,7 +54,8 @@ module Chaos
     # Includes the addresses that no instance has now, because a later deploy reuses them.
     def heal_all_addresses
       Dir.children('/run/netns').grep(/\Amg-#{@lab.name}-\d+\z/).each do |namespace|
-        Lab.run!('ip', 'netns', 'exec', namespace, 'sh', '-c', 'tc qdisc del dev eth0 root; nft "add table inet chaos; delete table inet chaos"')
+        remove_faults = 'tc qdisc del dev eth0 root; nft "add table inet chaos; delete table inet chaos"'
+        Lab.run!('ip', 'netns', 'exec', namespace, 'sh', '-c', remove_faults)
       end
     end
 
@@ -76,10 +77,17 @@ module Chaos
 
     # Ends cluster-wide and per-member maintenance.
     def end_maintenance
-      [[], *@lab.members.map { |m| [m] }].each { |of| @lab.exec(Invariants.new(@lab, nil).deployed.first, CTL, 'maintenance', 'off', '--force', *of, limit: 40) }
+      scopes = [[], *@lab.members.map { |member| [member] }]
+      scopes.each do |scope|
+        member = Invariants.new(@lab, nil).deployed.first
+        @lab.exec(member, CTL, 'maintenance', 'off', '--force', *scope, limit: 40)
+      end
     end
 
-    def in_maintenance? = @lab.vms.any? { |v| v.exec('sh', '-c', "cat #{STORE}/galera/maintenance.json 2>/dev/null").out.match?(/"(on|since|reason)"/) }
+    def in_maintenance?
+      records = @lab.vms.lazy.map { |vm| vm.exec('sh', '-c', "cat #{STORE}/galera/maintenance.json 2>/dev/null").out }
+      records.any? { |record| record.match?(/"(on|since|reason)"/) }
+    end
 
     # --- processes
 
@@ -105,14 +113,17 @@ module Chaos
 
     # Runs one of Lab::Stalls. Those that need a second member write through the one before the target.
     def during_stall(item, &block)
-      members = [item.on.first, *(item.on.first - 1 if %w[applier_deadlock small_mtu].include?(item.how))].map { |i| member_name(i) }
+      indexes = [item.on.first]
+      indexes << (item.on.first - 1) if %w[applier_deadlock small_mtu].include?(item.how)
+      members = indexes.map { |i| member_name(i) }
       Lab::Stalls.new(@lab, database: 'chaos').public_send(item.how, *members, &block)
     end
 
     # Limits mariadbd's address space to its current size plus `how` KiB, so that allocations fail.
     def during_memory(item)
       limit = ->(script) { on_targets(item) { |i| sh(i, "for p in $(pgrep -x mariadbd); do #{script}; done") } }
-      limit.call("prlimit --pid $p --as=$(($(awk '/VmSize/ { print $2 }' /proc/$p/status) * 1024 + #{item.how} * 1024)):unlimited")
+      size_kib = "$(awk '/VmSize/ { print $2 }' /proc/$p/status)"
+      limit.call("prlimit --pid $p --as=$((#{size_kib} * 1024 + #{item.how} * 1024)):unlimited")
       yield
       limit.call('prlimit --pid $p --as=unlimited')
     end
@@ -120,8 +131,11 @@ module Chaos
     # Moves mariadbd into a cgroup with a 1 MiB limit, so that the OOM killer hits it. This runs on the host, because
     # VMs have no cgroup mount.
     def during_out_of_memory(item)
-      all, limit = Dir.exist?('/sys/fs/cgroup/memory') ? %w[/sys/fs/cgroup/memory limit_in_bytes] : %w[/sys/fs/cgroup max]
-      groups = item.on.select { |i| up?(i) }.to_h { |i| ["#{all}/chaos-#{@lab.name}-#{i}", @lab.vm(member_name(i)).processes('mariadbd')] }
+      is_cgroup_v1 = Dir.exist?('/sys/fs/cgroup/memory')
+      all, limit = is_cgroup_v1 ? %w[/sys/fs/cgroup/memory limit_in_bytes] : %w[/sys/fs/cgroup max]
+      groups = item.on.select { |i| up?(i) }.to_h do |i|
+        ["#{all}/chaos-#{@lab.name}-#{i}", @lab.vm(member_name(i)).processes('mariadbd')]
+      end
       groups.each do |group, servers|
         FileUtils.mkdir_p(group)
         File.write("#{group}/memory.#{limit}", '1M')
@@ -139,7 +153,8 @@ module Chaos
     def during_clock(item)
       index = item.on.first
       library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise Lab::Error, 'faketime is not installed'
-      restart_with = ->(env) { sh(index, "pkill -TERM -x galera-start; for i in $(seq 300); do pgrep -x galera-start >/dev/null || break; sleep 0.1; done; #{env} /var/vcap/jobs/mariadb/bin/start") }
+      stop = 'pkill -TERM -x galera-start; for i in $(seq 300); do pgrep -x galera-start >/dev/null || break; sleep 0.1; done'
+      restart_with = ->(env) { sh(index, "#{stop}; #{env} /var/vcap/jobs/mariadb/bin/start") }
       return yield unless up?(index)
       shifted = "LD_PRELOAD=#{library} FAKETIME=#{item.how}"
       # mariadbd does not inherit the supervisor's environment.
@@ -159,8 +174,19 @@ module Chaos
 
     # --- VMs
 
-    def power_on(index) = @power[index].synchronize { disk(index).repair; @lab.vm(member_name(index)).boot }
-    def power_off(index) = @power[index].synchronize { disk(index).thaw; @lab.vm(member_name(index)).power_off }
+    def power_on(index)
+      @power[index].synchronize do
+        disk(index).repair
+        @lab.vm(member_name(index)).boot
+      end
+    end
+
+    def power_off(index)
+      @power[index].synchronize do
+        disk(index).thaw
+        @lab.vm(member_name(index)).power_off
+      end
+    end
 
     def during_power(item)
       on_targets(item) { |i| power_off(i) }
@@ -172,16 +198,23 @@ module Chaos
       on_targets(item) { |i| power_off(i) }
       yield
       return on_targets(item) { |i| power_on(i) } if item.how == 'together'
-      item.on.each { |i| power_on(i); sleep 2 }
+      item.on.each do |i|
+        power_on(i)
+        sleep 2
+      end
     end
 
     # --- network (`group` is Galera's port, `agents` is galera-agent's)
 
-    PORTS = { 'all' => [nil], 'agents' => ['tcp dport 9200', 'tcp sport 9200'], 'group' => ['tcp dport 4567', 'tcp sport 4567'] }.freeze
+    PORTS = { 'all' => [nil],
+              'agents' => ['tcp dport 9200', 'tcp sport 9200'],
+              'group' => ['tcp dport 4567', 'tcp sport 4567'] }.freeze
+    INPUT_CHAIN = 'add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }'
 
     def drop_incoming(index, to, how)
-      rules = PORTS.fetch(how).map { |port| "add rule inet chaos in ip saddr #{@lab.address(member_name(to))} #{port} drop" }
-      sh(index, "nft '#{["add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }", *rules].join('; ')}'")
+      source = @lab.address(member_name(to))
+      rules = PORTS.fetch(how).map { |port| "add rule inet chaos in ip saddr #{source} #{port} drop" }
+      sh(index, "nft '#{[INPUT_CHAIN, *rules].join('; ')}'")
     end
 
     # All faults share one nftables table, so the first fault to end heals the member.
@@ -220,16 +253,19 @@ module Chaos
       first, second = @lab.instances_with_job('proxy')
       return yield unless second
       target, other = member_name(item.on.first), member_name((item.on.first + 1) % all.size)
-      links = { 'peer' => [[first, second]], 'one' => [[second, target]], 'one-and-peer' => [[second, target], [second, first]],
-                'cross' => [[first, other], [second, target]], 'both' => [[first, target], [second, target]] }
+      links = { 'peer' => [[first, second]],
+                'one' => [[second, target]],
+                'one-and-peer' => [[second, target], [second, first]],
+                'cross' => [[first, other], [second, target]],
+                'both' => [[first, target], [second, target]] }
       links.fetch(item.how).each { |link| @lab.cut_link(*link) }
       yield
       @lab.heal
     end
 
     def during_lossy(item)
-      item.on.each { |i| sh(i, "nft 'add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }; " \
-                               "add rule inet chaos in ip saddr 10.77.0.0/24 numgen random mod 100 < #{item.how} drop'") }
+      rule = "add rule inet chaos in ip saddr 10.77.0.0/24 numgen random mod 100 < #{item.how} drop"
+      item.on.each { |i| sh(i, "nft '#{INPUT_CHAIN}; #{rule}'") }
       yield
       item.on.each { |i| heal(i) }
     end
@@ -242,29 +278,37 @@ module Chaos
 
     # Sends `how` percent of the packets through a slow class, so that later packets overtake them.
     def during_reorder(item)
-      item.on.each do |i|
-        sh(i, 'tc qdisc replace dev eth0 root handle 1: htb default 1 && tc class add dev eth0 parent 1: classid 1:1 htb rate 1gbit quantum 60000 && ' \
-              'tc class add dev eth0 parent 1: classid 1:2 htb rate 2mbit && nft "add table inet chaos; ' \
-              'add chain inet chaos out { type filter hook output priority 0; }; ' \
-              "add rule inet chaos out numgen random mod 100 < #{item.how} meta priority set 1:2\"")
-      end
+      script = ['tc qdisc replace dev eth0 root handle 1: htb default 1',
+                'tc class add dev eth0 parent 1: classid 1:1 htb rate 1gbit quantum 60000',
+                'tc class add dev eth0 parent 1: classid 1:2 htb rate 2mbit',
+                'nft "add table inet chaos; add chain inet chaos out { type filter hook output priority 0; }; ' \
+                "add rule inet chaos out numgen random mod 100 < #{item.how} meta priority set 1:2\""]
+      item.on.each { |i| sh(i, script.join(' && ')) }
       yield
-      item.on.each { |i| sh(i, 'tc qdisc del dev eth0 root'); heal(i) }
+      item.on.each do |i|
+        sh(i, 'tc qdisc del dev eth0 root')
+        heal(i)
+      end
     end
 
     # --- disks
 
     def during_disk_full(item)
-      on_targets(item) { |i| sh(i, "#{Disk::REQUIRE_IMAGE}; fallocate -l $(df -B1 --output=avail /var/vcap/store | tail -1) /var/vcap/store/chaos-filler; cat /dev/zero >>/var/vcap/store/chaos-filler 2>/dev/null") }
+      filler = '/var/vcap/store/chaos-filler'
+      fill = "fallocate -l $(df -B1 --output=avail /var/vcap/store | tail -1) #{filler}"
+      on_targets(item) { |i| sh(i, "#{Disk::REQUIRE_IMAGE}; #{fill}; cat /dev/zero >>#{filler} 2>/dev/null") }
       yield
-      on_targets(item) { |i| sh(i, 'rm -f /var/vcap/store/chaos-filler') }
+      on_targets(item) { |i| sh(i, "rm -f #{filler}") }
     end
 
     # An ext4 error makes the disk read-only. The repair is power off, fsck, power on.
     def during_disk_broken(item)
       on_targets(item) { |i| disk(i).break }
       yield
-      on_targets(item) { |i| power_off(i); power_on(i) }
+      on_targets(item) do |i|
+        power_off(i)
+        power_on(i)
+      end
     end
 
     def during_disk_hangs(item)
@@ -312,22 +356,24 @@ module Chaos
     end
 
     def another_member_synced?(index)
-      (all - [index]).any? do |i|
-        up?(i) && @lab.sql(member_name(i), "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('wsrep_cluster_status', 'wsrep_local_state_comment') ORDER BY 1", limit: 5)
-                          .out.split == %w[Primary Synced]
-      end
+      query = 'SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS ' \
+              "WHERE VARIABLE_NAME IN ('wsrep_cluster_status', 'wsrep_local_state_comment') ORDER BY 1"
+      (all - [index]).any? { |i| up?(i) && @lab.sql(member_name(i), query, limit: 5).out.split == %w[Primary Synced] }
     end
 
     # --- files
 
     def no_view(item)
       file = "#{STORE}/data/gvwstate.dat"
-      on_targets(item) { |i| sh(i, "pkill -KILL -x mariadbd; #{item.how == 'removed' ? "rm -f #{file}" : "truncate -s 0 #{file}"}") }
+      damage = item.how == 'removed' ? "rm -f #{file}" : "truncate -s 0 #{file}"
+      on_targets(item) { |i| sh(i, "pkill -KILL -x mariadbd; #{damage}") }
     end
 
     def no_member_state(item)
       file = "#{STORE}/galera/member-state.json"
-      what = { 'torn' => "truncate -s $(($(stat -c %s #{file}) / 2)) #{file}", 'emptied' => "truncate -s 0 #{file}", 'removed' => "rm -f #{file}" }.fetch(item.how)
+      what = { 'torn' => "truncate -s $(($(stat -c %s #{file}) / 2)) #{file}",
+               'emptied' => "truncate -s 0 #{file}",
+               'removed' => "rm -f #{file}" }.fetch(item.how)
       on_targets(item) { |i| sh(i, "pkill -KILL '^(mariadbd|galera-start)$'; #{what}") }
     end
 
@@ -350,9 +396,15 @@ module Chaos
     end
 
     def restart_all(item)
-      return @lab.members.each { |name| @lab.stop(name); @lab.start(name, await: false) } unless item.how == 'parallel'
-      @lab.stop(nil, parallel: true)
-      @lab.start(nil, parallel: true, await: false)
+      if item.how == 'parallel'
+        @lab.stop(nil, parallel: true)
+        @lab.start(nil, parallel: true, await: false)
+      else
+        @lab.members.each do |name|
+          @lab.stop(name)
+          @lab.start(name, await: false)
+        end
+      end
     end
 
     # A deploy that hits another fault stays unfinished until Run#redeploy repeats it.
@@ -362,11 +414,14 @@ module Chaos
       @unfinished_deploys -= 1
     end
 
-    def deploy(item) = run_deploy(force: true)
+    def deploy(_item) = run_deploy(force: true)
     def readdress(item) = run_deploy(move: [member_name(item.on.first)])
 
     # The new member has another name, so the indexes of later faults may then refer to other members.
-    def replace(item) = run_deploy(ops: Chaos.ops_with_azs(@lab, Chaos.azs_replacing(@lab, [member_name(item.on.first)])))
+    def replace(item)
+      azs = Chaos.azs_replacing(@lab, [member_name(item.on.first)])
+      run_deploy(ops: Chaos.ops_with_azs(@lab, azs))
+    end
 
     def scale(item)
       @unfinished_deploys += 1
@@ -379,20 +434,24 @@ module Chaos
 
     def errand(item)
       from = item.how == 'one' ? item.on : all.take(2)
-      from.map { |i| Thread.new { log_result(i, up?(i) && @lab.run_errand('bootstrap', instance: member_name(i)).values.first) } }.each(&:join)
+      run_errand = ->(i) { up?(i) && @lab.run_errand('bootstrap', instance: member_name(i)).values.first }
+      from.map { |i| Thread.new { log_result(i, run_errand.call(i)) } }.each(&:join)
     end
 
     def during_maintenance(item)
       index = item.on.first
       arguments = item.how == 'member' ? [member_name(index)] : []
-      log_result(index, up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', 'on', '--reason', 'chaos', '--for', '1m', *arguments))
+      maintenance = ->(*words) { up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', *words, *arguments) }
+      log_result(index, maintenance.call('on', '--reason', 'chaos', '--for', '1m'))
       yield
-      log_result(index, up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', 'off', '--force', *arguments))
+      log_result(index, maintenance.call('off', '--force'))
     end
 
     def move(item)
       index = item.on.first
-      log_result(index, sh(index, "#{'timeout -s KILL 1.5' if item.how == 'killed'} #{CTL} switchover #{member_name(index) if item.how == 'here'}"))
+      interruption = 'timeout -s KILL 1.5' if item.how == 'killed'
+      successor = member_name(index) if item.how == 'here'
+      log_result(index, sh(index, "#{interruption} #{CTL} switchover #{successor}"))
     end
 
     def during_out(item)
@@ -417,7 +476,8 @@ module Chaos
       index = item.on.first
       all.each { |i| sh(i, "rm -rf #{STORE}/data.quarantined-* #{STORE}/data.abandoned-*") }
       if item.how == 'timeout'
-        log_result(index, sql(index, 'SET max_statement_time = 0.03; ALTER TABLE chaos.numbers ADD shifted INT AFTER id, ALGORITHM=COPY'))
+        alter = 'ALTER TABLE chaos.numbers ADD shifted INT AFTER id, ALGORITHM=COPY'
+        log_result(index, sql(index, "SET max_statement_time = 0.03; #{alter}"))
       else
         sh(index, "runuser -u vcap -- touch #{STORE}/data/chaos/one_sided.ibd")
         log_result(index - 1, sql(index - 1, 'CREATE TABLE chaos.one_sided (id INT PRIMARY KEY)'))
@@ -434,6 +494,9 @@ module Chaos
     end
 
     def sql(index, statement) = up?(index) ? @lab.sql(member_name(index), statement, limit: 60) : nil
-    def log_result(index, result) = @log.call("#{member_name(index)}: #{result ? "#{result.status}: #{result.to_s.split.join(' ')[0, 300]}" : 'VM is off'}")
+    def log_result(index, result)
+      outcome = result ? "#{result.status}: #{result.to_s.split.join(' ')[0, 300]}" : 'VM is off'
+      @log.call("#{member_name(index)}: #{outcome}")
+    end
   end
 end

@@ -33,7 +33,8 @@ module Chaos
     def check_writes
       @final.each do |key, list|
         @found['duplicate write'] << "key #{key}" if list.uniq.size < list.size
-        list.each { |element| @found['aborted write'] << "#{element} in key #{key}" if [nil, :aborted].include?(@appender[[key, element]]&.outcome) }
+        aborted = list.select { |element| [nil, :aborted].include?(@appender[[key, element]]&.outcome) }
+        aborted.each { |element| @found['aborted write'] << "#{element} in key #{key}" }
       end
       @history.each do |t|
         missing = t.appends.reject { |key, element| @position.key?([key, element]) }
@@ -47,10 +48,12 @@ module Chaos
       committed.flat_map do |t|
         t.reads.filter_map do |key, list|
           unless @final[key].first(list.size) == list
-            @found[list.any? { |element| !@position.key?([key, element]) } ? 'aborted read' : 'incompatible order'] << "#{t.id} on #{t.member}, key #{key}"
+            has_unknown_element = list.any? { |element| !@position.key?([key, element]) }
+            @found[has_unknown_element ? 'aborted read' : 'incompatible order'] << "#{t.id} on #{t.member}, key #{key}"
             next
           end
-          missed = (list.size...@final[key].size).filter_map { |at| appender_at(key, at) }.find { |w| w.outcome == :committed && w.ended < t.began }
+          unseen = (list.size...@final[key].size).filter_map { |at| appender_at(key, at) }
+          missed = unseen.find { |appender| appender.outcome == :committed && appender.ended < t.began }
           @found['stale read'] << "#{t.id} on #{t.member} missed #{missed.id} on #{missed.member}" if missed
           [t, key, list.size]
         end
@@ -60,11 +63,16 @@ module Chaos
     # A transaction must follow those whose writes it read or overwrote, and precede the one that overwrote what it read.
     def check_cycles(reads)
       edges = @final.flat_map { |key, list| (1...list.size).map { |at| [appender_at(key, at - 1), appender_at(key, at)] } }
-      edges += reads.flat_map { |t, key, length| [[(appender_at(key, length - 1) if length.positive?), t], [t, appender_at(key, length)]] }
-      later = edges.select(&:all?).group_by { |before, _| before.id }.transform_values { |pairs| pairs.map { |_, after| after.id } }
+      edges += reads.flat_map do |reader, key, length|
+        last_seen = appender_at(key, length - 1) if length.positive?
+        [[last_seen, reader], [reader, appender_at(key, length)]]
+      end
+      edges_by_start = edges.select(&:all?).group_by { |before, _| before.id }
+      later = edges_by_start.transform_values { |pairs| pairs.map { |_, after| after.id } }
       # TSort recurses along the dependencies. In this order, it has already seen most successors of a transaction.
       ids = @history.sort_by(&:began).reverse.map(&:id)
-      components = TSort.strongly_connected_components(ids.method(:each), ->(id, &block) { later.fetch(id, []).each(&block) })
+      each_later = ->(id, &block) { later.fetch(id, []).each(&block) }
+      components = TSort.strongly_connected_components(ids.method(:each), each_later)
       components.each { |cycle| @found['cycle'] << cycle.first(6).join(', ') if cycle.size > 1 }
     end
   end

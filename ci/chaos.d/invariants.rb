@@ -24,7 +24,9 @@ module Chaos
     def status(member)
       return [] unless @lab.vm(member).up?
       names = %w[cluster_status cluster_size local_state_comment].map { |n| "'wsrep_#{n}'" }.join(', ')
-      @lab.persistent_client(member).query("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN (#{names}) ORDER BY VARIABLE_NAME = 'wsrep_local_state_comment', VARIABLE_NAME DESC")
+      query = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN (#{names}) " \
+              "ORDER BY VARIABLE_NAME = 'wsrep_local_state_comment', VARIABLE_NAME DESC"
+      @lab.persistent_client(member).query(query)
     end
 
     # Runs all checks. The workload must have stopped.
@@ -75,17 +77,26 @@ module Chaos
     def check_tables_match
       tables = rows(@lab.members.first, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1").flatten
       sums = @lab.members.to_h do |member|
-        shape = rows(member, "SELECT TABLE_NAME, COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1, 2") +
-                rows(member, "SELECT TABLE_NAME, INDEX_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1, 2, 3")
+        in_chaos = "WHERE TABLE_SCHEMA = 'chaos'"
+        columns = "SELECT TABLE_NAME, COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS #{in_chaos}"
+        indexes = "SELECT TABLE_NAME, INDEX_NAME, COLUMN_NAME FROM information_schema.STATISTICS #{in_chaos}"
+        shape = rows(member, "#{columns} ORDER BY 1, 2") + rows(member, "#{indexes} ORDER BY 1, 2, 3")
         [member, shape + rows(member, "CHECKSUM TABLE #{tables.map { |t| "chaos.#{t}" }.join(', ')} EXTENDED")]
       end
       first, *others = sums.to_a
-      others.each { |name, sum| fail_check("#{name} differs from #{first.first}: #{((sum - first.last) | (first.last - sum)).first(6)}") if sum != first.last }
+      others.each do |name, sum|
+        difference = (sum - first.last) | (first.last - sum)
+        fail_check("#{name} differs from #{first.first}: #{difference.first(6)}") if sum != first.last
+      end
     end
 
     # Each account's balance must match its transfers.
     def check_balances
-      statement = "SELECT a.id FROM chaos.accounts a WHERE a.balance <> #{Workload::INITIAL_BALANCE} - (SELECT COALESCE(SUM(amount), 0) FROM chaos.transfers WHERE payer = a.id) + (SELECT COALESCE(SUM(amount), 0) FROM chaos.transfers WHERE payee = a.id)"
+      paid, received = %w[payer payee].map do |side|
+        "(SELECT COALESCE(SUM(amount), 0) FROM chaos.transfers WHERE #{side} = a.id)"
+      end
+      balance = "#{Workload::INITIAL_BALANCE} - #{paid} + #{received}"
+      statement = "SELECT a.id FROM chaos.accounts a WHERE a.balance <> #{balance}"
       @lab.members.each do |member|
         mismatched = rows(member, statement).flatten
         fail_check("#{member}: accounts #{mismatched.join(', ')} do not match their transfers") if mismatched.any?
@@ -108,7 +119,9 @@ module Chaos
       seen = {}
       @lab.close_clients
       Lab.wait('leftover processes to exit', 90, pause: 1) do
-        seen = @lab.vms.to_h { |vm| [vm.name, vm.exec('ps', '-eo', 'comm=').out.split("\n").map(&:strip) - EXPECTED_PROCESSES] }.reject { |_, names| names.empty? }
+        processes = ->(vm) { vm.exec('ps', '-eo', 'comm=').out.split("\n").map(&:strip) }
+        unexpected = @lab.vms.to_h { |vm| [vm.name, processes.call(vm) - EXPECTED_PROCESSES] }
+        seen = unexpected.reject { |_, names| names.empty? }
         seen.empty?
       end
     rescue Lab::Error

@@ -31,7 +31,11 @@ module Chaos
     attr_reader :kind, :failures
 
     # Each block of ten seeds has every kind once.
-    def self.draw(seed) = (KINDS.shuffle(random: Random.new(seed / KINDS.size))[seed % KINDS.size] if seed >= FIRST_OPERATION_SEED)
+    def self.draw(seed)
+      return if seed < FIRST_OPERATION_SEED
+      round, place = seed.divmod(KINDS.size)
+      KINDS.shuffle(random: Random.new(round))[place]
+    end
 
     def initialize(lab, kind, seed, log)
       @lab, @kind, @log, @random = lab, kind, log, Random.new(seed)
@@ -59,14 +63,20 @@ module Chaos
     end
 
     def to_h = { 'kind' => @kind, 'outcome' => outcome, 'seconds' => @seconds, 'downtime' => @availability.downtime }
-    def to_s = "#{@kind} #{outcome} (#{@seconds} s#{", #{@availability.downtime} s down" if @availability.downtime.positive?})"
+    def to_s
+      downtime = ", #{@availability.downtime} s down" if @availability.downtime.positive?
+      "#{@kind} #{outcome} (#{@seconds} s#{downtime})"
+    end
 
     private
 
     def log(text) = @log.call(text)
     def pick(count) = @lab.members.sample(count, random: @random)
     # BOSH replaces an instance only if its AZ leaves the manifest, so members that share an AZ stay or go together.
-    def pick_alone_in_az = @lab.members.group_by { |m| @lab.vm(m).instance['az'] }.values.select(&:one?).sample(random: @random)
+    def pick_alone_in_az
+      by_az = @lab.members.group_by { |member| @lab.vm(member).instance['az'] }
+      by_az.values.select(&:one?).sample(random: @random)
+    end
     def instance_ids = @lab.members.map { |m| @lab.vm(m).instance['id'] }
 
     # --- operations
@@ -183,7 +193,8 @@ module Chaos
 
     def receiving_sst?(joiner)
       invariants = Invariants.new(@lab, nil)
-      @lab.members.any? { |m| invariants.status(m).last == 'Donor/Desynced' } && @lab.exec(joiner, 'pgrep', '-f', '[w]srep_sst_.*joiner').ok?
+      has_donor = @lab.members.any? { |member| invariants.status(member).last == 'Donor/Desynced' }
+      has_donor && @lab.exec(joiner, 'pgrep', '-f', '[w]srep_sst_.*joiner').ok?
     end
 
     def nft(member, rules) = Lab.run!(*@lab.vm(member).nsenter_command('nft', rules))

@@ -5,7 +5,8 @@ require 'json'
 module Chaos
   # A simulated operator who runs exactly the commands that `galera-ctl diagnose` recommends, and nothing else.
   class Operator
-    FORCED_BOOTSTRAP = %r{galera-ctl bootstrap ([\w/-]+)((?: --new-state-uuid| --during-maintenance| --accept-(?:missing|alive) [\w/-]+)*)}
+    FORCING_OPTION = %r{ --new-state-uuid| --during-maintenance| --accept-(?:missing|alive) [\w/-]+}
+    FORCED_BOOTSTRAP = %r{galera-ctl bootstrap ([\w/-]+)(#{FORCING_OPTION}*)}
     REJOIN_CODES = %w[AheadOfCluster JoinRefused Inconsistent].freeze
     # With these codes the cluster can be DOWN, but has a primary component to join.
     BLOCKED_WRITES_CODES = %w[NoWriter WritesStalled].freeze
@@ -53,7 +54,8 @@ module Chaos
     def recommended_action(diagnosis)
       commands = diagnosis.dig('advice', 'commands')
       # Try `monit start` first, once per member. If it does not help, move on to the other advice.
-      idle = commands.find { |c| c['command'] == 'monit start mariadb' && @actions.none? { |what| what.end_with?("mariadb on #{c['member']}") } }
+      was_started = ->(member) { @actions.any? { |action| action.end_with?("mariadb on #{member}") } }
+      idle = commands.find { |c| c['command'] == 'monit start mariadb' && !was_started.call(c['member']) }
       return [:start, idle['member']] if idle
       if diagnosis['class'].start_with?('down')
         force = commands.find { |c| c['last_resort'] }
@@ -69,7 +71,8 @@ module Chaos
       return [:rejoin, member['name']] if member
       # The repairs for MembersDiffer are alternatives, between which this operator cannot choose.
       repair = commands.find { |c| c['command'].start_with?('galera-ctl repair') }
-      [:repair, repair['member'], repair['command']] if repair && diagnosis['members'].any? { |m| m['code'] == 'TableMissing' }
+      is_table_missing = diagnosis['members'].any? { |it| it['code'] == 'TableMissing' } if repair
+      [:repair, repair['member'], repair['command']] if is_table_missing
     end
 
     def perform(what, *arguments)

@@ -52,7 +52,9 @@ module Chaos
     end
 
     def to_s
-      ["#{members} members", "#{links} links", ('TLS' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy), "auto_recovery #{recovery}", *extra_ops, *extra_properties.map { |path, value| "#{path}=#{value}" }].compact.join(', ')
+      features = { 'TLS' => tls, 'arbitrator' => arbitrator, 'proxy' => proxy }.select { |_, is_on| is_on }.keys
+      extras = extra_ops + extra_properties.map { |path, value| "#{path}=#{value}" }
+      ["#{members} members", "#{links} links", *features, "auto_recovery #{recovery}", *extras].join(', ')
     end
   end
 end

@@ -36,7 +36,7 @@ module Chaos
 
         | time from repair until all members are Synced | schedules | median | p90 | max |
         |---|---|---|---|---|
-        #{recovery_times.map { |kind, seconds| "| #{kind} | #{seconds.size} | #{[0.5, 0.9, 1.0].map { |p| format('%.1f s', percentile(seconds, p)) }.join(' | ')} |" }.join("\n")}
+        #{recovery_times.map { |kind, seconds| recovery_row(kind, seconds) }.join("\n")}
 
         | operation | outcome | schedules | median | longest outage |
         |---|---|---|---|---|
@@ -52,17 +52,29 @@ module Chaos
 
     def sum(field, &size) = @records.sum { |r| size ? size.call(r[field]) : r[field] }
 
-    def recovery_times = @records.select { |r| r['seconds'] }.group_by { |r| r['recovery'] }.transform_values { |rs| rs.map { |r| r['seconds'] }.sort }.sort_by { |_, s| -s.size }
+    def recovery_times
+      by_method = @records.select { |record| record['seconds'] }.group_by { |record| record['recovery'] }
+      times = by_method.transform_values { |records| records.map { |record| record['seconds'] }.sort }
+      times.sort_by { |_, seconds| -seconds.size }
+    end
     def percentile(sorted, part) = sorted[[(sorted.size * part).ceil - 1, 0].max]
+
+    def recovery_row(kind, seconds)
+      percentiles = [0.5, 0.9, 1.0].map { |part| format('%.1f s', percentile(seconds, part)) }
+      "| #{kind} | #{seconds.size} | #{percentiles.join(' | ')} |"
+    end
 
     def operations = @records.filter_map { |r| r['operation'] }.group_by { |o| o.values_at('kind', 'outcome') }.sort
 
     def operation_row(kind, outcome, runs)
-      "| #{kind} | #{outcome} | #{runs.size} | #{percentile(runs.map { |o| o['seconds'].to_i }.sort, 0.5)} s | #{runs.map { |o| o['downtime'] }.max} s |"
+      median = percentile(runs.map { |run| run['seconds'].to_i }.sort, 0.5)
+      longest_downtime = runs.map { |run| run['downtime'] }.max
+      "| #{kind} | #{outcome} | #{runs.size} | #{median} s | #{longest_downtime} s |"
     end
 
     def faults
-      @records.flat_map { |r| r['faults'].map { |f| [f, r['failures'].any?] } }.group_by(&:first).transform_values { |fs| [fs.size, fs.count(&:last)] }.sort
+      outcomes = @records.flat_map { |record| record['faults'].map { |fault| [fault, record['failures'].any?] } }
+      outcomes.group_by(&:first).transform_values { |of_fault| [of_fault.size, of_fault.count(&:last)] }.sort
     end
   end
 end

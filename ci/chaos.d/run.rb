@@ -29,7 +29,8 @@ module Chaos
     attr_reader :seed, :schedule, :failures
 
     def initialize(lab, seed, schedule, options, within:, operation: nil, operator: true, out: $stdout)
-      @lab, @seed, @schedule, @options, @within, @use_operator, @out = lab, seed, schedule, options, within, operator, out
+      @lab, @seed, @schedule, @options = lab, seed, schedule, options
+      @within, @use_operator, @out = within, operator, out
       @failures, @log, @started_at, @accepted_losses = [], [], Time.now, AcceptedLosses.new
       # Set here because a run can fail before the checks start.
       @workload, @invariants, @operator = Workload.new(lab, "s#{seed}"), nil, Operator.new(lab, method(:log))
@@ -58,7 +59,8 @@ module Chaos
       check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
       @workload.stop
       @transactions&.stop
-      @failures.concat(@transactions.failures(may_be_read_only: @schedule.items.any? { |item| item.how == 'full_disk' })) if transactions && @seconds
+      may_be_read_only = @schedule.items.any? { |item| item.how == 'full_disk' }
+      @failures.concat(@transactions.failures(may_be_read_only: may_be_read_only)) if transactions && @seconds
       accept_forced_bootstraps
       @failures.concat(@invariants.check(@accepted_losses).failures) if @seconds
       @failures.concat(@operator.refusals, @positions.failures)
@@ -142,7 +144,8 @@ module Chaos
       from, deployments = now, 0
       until @invariants.healthy?
         if now - from > @within
-          @failures << "not all Synced #{@within} s after #{@operator.actions.last || 'all faults were repaired'}: #{diagnosis_summary}"
+          last_event = @operator.actions.last || 'all faults were repaired'
+          @failures << "not all Synced #{@within} s after #{last_event}: #{diagnosis_summary}"
           return
         end
         from = now if @use_operator && @operator.step
@@ -176,7 +179,8 @@ module Chaos
       raise unless @use_operator && unreachable.any? && (unreachable & @lab.members).empty? && @invariants.healthy?
       log("repeating the deploy without #{unreachable.join(', ')}, which it has deleted")
       @operator.actions << 'galera-ctl maintenance on'
-      unreachable.each { |name| @lab.exec(e.message[%r{(mysql/\d+) cannot leave}, 1], 'galera-ctl', 'maintenance', 'on', name, '--reason', 'deleted') }
+      refusing = e.message[%r{(mysql/\d+) cannot leave}, 1]
+      unreachable.each { |name| @lab.exec(refusing, 'galera-ctl', 'maintenance', 'on', name, '--reason', 'deleted') }
       @lab.deploy(nodes: @options.members, force: true)
     end
 
@@ -189,8 +193,9 @@ module Chaos
 
     def diagnosis_summary
       diagnosis = @operator.diagnose or return 'no diagnosis'
-      "#{diagnosis['code']}: #{diagnosis['message']}; first: #{diagnosis.dig('advice', 'first_steps')}; automatic: #{diagnosis.dig('advice', 'automatic')}; " +
-        diagnosis['members'].map { |m| "#{m['name']} #{m['code']} (#{m['message']})" }.join(', ')
+      advice = "first: #{diagnosis.dig('advice', 'first_steps')}; automatic: #{diagnosis.dig('advice', 'automatic')}"
+      members = diagnosis['members'].map { |member| "#{member['name']} #{member['code']} (#{member['message']})" }
+      "#{diagnosis['code']}: #{diagnosis['message']}; #{advice}; #{members.join(', ')}"
     end
 
     # Checks that writes are acknowledged again.
@@ -209,7 +214,8 @@ module Chaos
     # Returns the longest epoch history of any member.
     def epoch_history
       @lab.members.map do |m|
-        JSON.parse(@lab.exec(m, 'cat', "#{Faults::STORE}/galera/member-state.json").out).fetch('content').fetch('epoch_history')
+        state = JSON.parse(@lab.exec(m, 'cat', "#{Faults::STORE}/galera/member-state.json").out)
+        state.fetch('content').fetch('epoch_history')
       rescue JSON::ParserError
         []
       end.max_by(&:size)
@@ -223,7 +229,10 @@ module Chaos
     end
 
     def recovery_method
-      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|galera-ctl bootstrap|errand|monit|maintenance}] }.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}" if @operator.actions.any?
+      if @operator.actions.any?
+        kinds = @operator.actions.map { |action| action[/rejoin|galera-ctl bootstrap|errand|monit|maintenance/] }.uniq
+        return "operator: #{kinds.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}"
+      end
       return 'never' unless @seconds
       proofs = epoch_history.drop(@initial_epochs.size).map { |epoch| epoch['proof'][/\w+/] }
       return "bootstrap: #{proofs.uniq.join(', ')}" if proofs.any?
@@ -245,9 +254,18 @@ module Chaos
     public
 
     def to_s
-      return "seed #{@seed}: FAILED\n  #{@failures.join("\n  ")}\n  #{[@options.to_s, *@operation&.to_s].join("\n  ")}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  logs: #{log_dir}" if failed?
-      "seed #{@seed}: ok, #{"#{@operation}, " if @operation}#{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery_method} in #{@seconds} s" \
-        "#{", lost with a forced bootstrap or a destroyed disk: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer" if @transactions}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
+      if failed?
+        details = [*@failures, @options.to_s, *@operation&.to_s].map { |line| "  #{line}" }
+        return ["seed #{@seed}: FAILED", *details, @schedule.to_s.gsub(/^/, '    '), "  logs: #{log_dir}"].join("\n")
+      end
+      facts = [@operation, "#{@schedule.items.size} faults", "#{ledger.entries.size + ledger.transfers.size} writes",
+               "#{recovery_method} in #{@seconds} s"]
+      facts << "lost with a forced bootstrap or a destroyed disk: #{@invariants.lost}" if @invariants.lost.positive?
+      if @transactions
+        facts << "#{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer"
+      end
+      facts << @backup_check
+      "seed #{@seed}: ok, #{facts.compact.map(&:to_s).join(', ')} (#{(Time.now - @started_at).round} s total)"
     end
 
     private
@@ -256,16 +274,25 @@ module Chaos
     def save_logs
       FileUtils.mkdir_p(log_dir)
       File.write(File.join(log_dir, 'schedule.json'), @schedule.dump)
-      File.write(File.join(log_dir, 'chaos.log'), [@options.to_s, *@schedule.items, *@log, *@failures, *ledger.violations].join("\n"))
+      chaos_log = [@options.to_s, *@schedule.items, *@log, *@failures, *ledger.violations]
+      File.write(File.join(log_dir, 'chaos.log'), chaos_log.join("\n"))
       # Includes the instances that a deploy has deleted.
       Dir[File.join(@lab.dir, 'vm', '*')].each do |root|
         FileUtils.cp_r(Dir["#{root}/vcap/sys/log/*"], FileUtils.mkdir_p(File.join(log_dir, File.basename(root))).first)
       end
       @lab.vms.select(&:up?).each do |vm|
         place = File.join(log_dir, File.basename(vm.root))
-        { 'diagnose' => "#{Faults::CTL} diagnose", 'processes' => 'ps axfo pid,ppid,stat,etime,wchan:20,args', 'sockets' => 'ss -tanp',
-          'galera' => "cd #{Faults::STORE}; ls -la . data galera; cat data/grastate.dat data/gvwstate.dat galera/member-state.json", 'journal' => "cat #{Faults::STORE}/galera/journal.jsonl" }
-          .each { |name, command| File.write(File.join(place, "#{name}.txt"), vm.exec('sh', '-c', command, limit: 40).to_s) }
+        evidence = {
+          'diagnose' => "#{Faults::CTL} diagnose",
+          'processes' => 'ps axfo pid,ppid,stat,etime,wchan:20,args',
+          'sockets' => 'ss -tanp',
+          'galera' => "cd #{Faults::STORE}; ls -la . data galera; " \
+                      'cat data/grastate.dat data/gvwstate.dat galera/member-state.json',
+          'journal' => "cat #{Faults::STORE}/galera/journal.jsonl"
+        }
+        evidence.each do |name, command|
+          File.write(File.join(place, "#{name}.txt"), vm.exec('sh', '-c', command, limit: 40).to_s)
+        end
       end
       save_report
     rescue Lab::Error, SystemCallError => e
@@ -281,7 +308,8 @@ module Chaos
     def save_report
       first = @lab.members.find { |m| @lab.vm(m).up? } or return
       @lab.exec(first, 'sh', '-c', "#{Faults::CTL} report --last 10m --directory /var/vcap/sys/log/chaos-report", limit: 90)
-      FileUtils.cp_r(@lab.vm(first).vcap('sys', 'log', 'chaos-report'), log_dir) if Dir.exist?(@lab.vm(first).vcap('sys', 'log', 'chaos-report'))
+      report_dir = @lab.vm(first).vcap('sys', 'log', 'chaos-report')
+      FileUtils.cp_r(report_dir, log_dir) if Dir.exist?(report_dir)
     end
 
     def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)

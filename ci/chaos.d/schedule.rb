@@ -10,7 +10,9 @@ module Chaos
     # fault.
     Item = Struct.new(:at, :fault, :on, :for, :how, keyword_init: true) do
       def to_s
-        format('%5.1f s  %-10s on %-9s%s%s', at, fault, on.join(','), how ? " #{how}" : '', self.for&.positive? ? " for #{self.for} s" : '')
+        variant = how ? " #{how}" : ''
+        duration = self.for&.positive? ? " for #{self.for} s" : ''
+        format('%5.1f s  %-10s on %-9s%s%s', at, fault, on.join(','), variant, duration)
       end
 
       def ends = at + (self.for || 0)
@@ -114,7 +116,8 @@ module Chaos
       # Returns at most one deploy that replaces a member or changes its address, starting just before another fault.
       # Only clusters on which that deploy cannot be refused get one; Operation covers the refusals.
       def topology_fault(random, options, items)
-        fault = [('replace' if options.members > 2), ('readdress' if options.links == 'DNS')].compact.sample(random: random) or return []
+        possible = [('replace' if options.members > 2), ('readdress' if options.links == 'DNS')].compact
+        fault = possible.sample(random: random) or return []
         on = targets(random, :all, options.members)
         candidates = items.map { |other| Item.new(at: (other.at - 0.5).round(1), fault: fault, on: on, for: 0) }
         candidates.select { |item| fits?(item, items) }.sample(1, random: random)
@@ -139,7 +142,8 @@ module Chaos
       def fits?(item, others)
         overlapping = others.select { |o| o.ends + 2 > item.at && o.at < item.ends + 2 }
         return false if DESTRUCTIVE.include?(item.fault) && others.any? { |o| DESTRUCTIVE.include?(o.fault) }
-        return false if EXCLUSIVE.include?(item.fault) && overlapping.any? { |o| EXCLUSIVE.include?(o.fault) && (o.on & item.on).any? }
+        excludes_item = ->(other) { EXCLUSIVE.include?(other.fault) && (other.on & item.on).any? }
+        return false if EXCLUSIVE.include?(item.fault) && overlapping.any?(&excludes_item)
         overlapping.count { |o| o.for.positive? } < MAX_CONCURRENT
       end
     end

@@ -41,14 +41,19 @@ module Chaos
     def committed = @history.select { |t| t.outcome == :committed }
     def count = committed.size + @numbered_on.size
     def last_writer = @numbered_on.last
-    def writer_changes = committed.select { |t| t.appends.any? }.sort_by(&:ended).each_cons(2).count { |a, b| a.member != b.member }
+    def writer_changes
+      writers = committed.select { |transaction| transaction.appends.any? }.sort_by(&:ended).map(&:member)
+      writers.each_cons(2).count { |before, after| before != after }
+    end
 
     # Returns one line for each kind of anomaly. The clients must have stopped.
     def failures(may_be_read_only:)
       lists = rows("SELECT k, v FROM chaos.lists WHERE v <> ''").to_h { |key, list| [Integer(key), list.split] }
       found = HistoryCheck.new(@history, lists).anomalies
-      rows('SELECT series, n FROM chaos.numbers GROUP BY 1, 2 HAVING COUNT(*) > 1').each { |series, n| found["two holders of the #{series} lock"] << "number #{n}" }
-      found['a write was refused as read-only'] << "#{@errors['ERROR 1290']} times" if @errors.key?('ERROR 1290') && !may_be_read_only
+      duplicates = rows('SELECT series, n FROM chaos.numbers GROUP BY 1, 2 HAVING COUNT(*) > 1')
+      duplicates.each { |series, n| found["two holders of the #{series} lock"] << "number #{n}" }
+      was_refused = @errors.key?('ERROR 1290') && !may_be_read_only
+      found['a write was refused as read-only'] << "#{@errors['ERROR 1290']} times" if was_refused
       found.map { |name, examples| "#{name} (#{examples.size}): #{examples.first(3).join('; ')}" }
     end
 
@@ -87,7 +92,9 @@ module Chaos
       @history << transaction
       session.query('START TRANSACTION')
       [*first_key...first_key + ACTIVE_KEYS].sample(rand(1..3)).each do |key|
-        next transaction.reads[key] = session.query("SELECT v FROM chaos.lists WHERE k = #{key}").dig(0, 0).split if rand < 0.5
+        if rand < 0.5
+          next transaction.reads[key] = session.query("SELECT v FROM chaos.lists WHERE k = #{key}").dig(0, 0).split
+        end
         transaction.appends[key] = transaction.id
         session.query("UPDATE chaos.lists SET v = CONCAT(v, ' #{transaction.id}') WHERE k = #{key}")
       end

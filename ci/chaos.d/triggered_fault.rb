@@ -39,7 +39,8 @@ module Chaos
       sleep interval until (first = @logs.index { |log| log.read.match?(@line) }) || Time.now > deadline
       return "no member logged the trigger #{@trigger}" unless first
       itself, *others = @vms.rotate(first)
-      victims = { 'itself' => [itself], 'next' => others.take(1), 'others' => others, 'all' => @vms }.fetch(@victim).select(&:up?)
+      groups = { 'itself' => [itself], 'next' => others.take(1), 'others' => others, 'all' => @vms }
+      victims = groups.fetch(@victim).select(&:up?)
       victims.flat_map { |vm| @pids[vm] || vm.processes(@program) }.each { |pid| kill(pid) }
       "#{itself.name} #{@trigger}: killed #{@program} on #{victims.map(&:name).join(', ')}"
     end

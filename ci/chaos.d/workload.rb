@@ -82,7 +82,8 @@ module Chaos
     # True if every proxy, or without proxies every member, has acknowledged a write after `since`.
     def served?(since)
       recent = @ledger.entries.reverse_each.take_while { |e| e.at > since }.map(&:writer)
-      @lab.instances_with_job('proxy').then { |proxies| proxies.any? ? proxies : @lab.members }.all? { |instance| recent.include?(writer_name(instance)) }
+      proxies = @lab.instances_with_job('proxy')
+      (proxies.any? ? proxies : @lab.members).all? { |instance| recent.include?(writer_name(instance)) }
     end
 
     private
@@ -90,8 +91,13 @@ module Chaos
     def writer_name(instance) = "#{@name}-#{instance}"
 
     def start_missing_clients
-      @lab.members.each { |m| @clients[m] ||= [client { writer(m) }, *[false, true].map { |causal| client { reader(m, causal) } }] }
-      @lab.instances_with_job('proxy').each { |proxy| @clients[proxy] ||= [client(PROXY_RECONNECT_DELAY) { writer(proxy, on_connect: method(:check_read_your_writes)) }] }
+      @lab.members.each do |member|
+        @clients[member] ||= [client { writer(member) }, client { reader(member, false) }, client { reader(member, true) }]
+      end
+      on_connect = method(:check_read_your_writes)
+      @lab.instances_with_job('proxy').each do |proxy|
+        @clients[proxy] ||= [client(PROXY_RECONNECT_DELAY) { writer(proxy, on_connect: on_connect) }]
+      end
     end
 
     # Waits while the instance does not exist. A later deploy may reuse its name.
@@ -191,7 +197,8 @@ module Chaos
     end
 
     def violation(kind, instance, what, write = nil)
-      @ledger.violations << Ledger::Violation.new("#{Time.now.utc.strftime('%T.%L')} #{kind} read on #{instance}: #{what}", write)
+      description = "#{Time.now.utc.strftime('%T.%L')} #{kind} read on #{instance}: #{what}"
+      @ledger.violations << Ledger::Violation.new(description, write)
     end
   end
 end

@@ -4,13 +4,20 @@ module Chaos
   # The schedules of `--transactions`: faults that move the writer role, or hit a member while it moves. None discards data.
   module WriterFaults
     # fault => [weight, variants, duration in seconds]
-    MOVES = { 'move' => [10, %w[next next killed], 0], 'kill' => [4, %w[mariadbd], 0], 'kill-both' => [2, %w[mariadbd+galera-agent], 0],
-              'terminate' => [1, %w[mariadbd galera-start], 0], 'stop' => [2, %w[drain], 1..2], 'power' => [1, nil, 1..3],
-              'freeze' => [2, ['mariadbd', "'mariadbd|galera-agent'"], 6..9], 'split' => [3, %w[all group], 6..10] }.freeze
+    MOVES = { 'move' => [10, %w[next next killed], 0],
+              'kill' => [4, %w[mariadbd], 0],
+              'kill-both' => [2, %w[mariadbd+galera-agent], 0],
+              'terminate' => [1, %w[mariadbd galera-start], 0],
+              'stop' => [2, %w[drain], 1..2],
+              'power' => [1, nil, 1..3],
+              'freeze' => [2, ['mariadbd', "'mariadbd|galera-agent'"], 6..9],
+              'split' => [3, %w[all group], 6..10] }.freeze
     DISTURBANCES = { 'kill' => [3, %w[galera-agent], 0], 'freeze' => [2, %w[galera-agent], 2..12], 'table-lock' => [4, nil, 3..8],
                      'proxy-link' => [6, %w[peer one one-and-peer cross both], 3..24] }.freeze
 
-    STALLS = { 'stall' => [1, %w[table_lock global_read_lock import_deadlock applier_deadlock crash_rollback full_disk hung_disk small_mtu], 25..35] }.freeze
+    STALL_KINDS = %w[table_lock global_read_lock import_deadlock applier_deadlock crash_rollback full_disk hung_disk
+                     small_mtu].freeze
+    STALLS = { 'stall' => [1, STALL_KINDS, 25..35] }.freeze
 
     # The schedules of `--stalls`: a member blocks the others, and another fault strikes at about the time when it leaves.
     def self.draw_stall(seed)
@@ -26,7 +33,8 @@ module Chaos
       random = Random.new(seed)
       moves = Array.new(5) { |n| item(random, MOVES, 1 + 8 * n + random.rand(3), 'writer') }
       disturbances = moves.sample(3, random: random).map do |move|
-        disturbance = item(random, DISTURBANCES, (move.at + [-0.9, 0.1, 0.3].sample(random: random)).round(1), %w[writer standby].sample(random: random))
+        begins_at = (move.at + [-0.9, 0.1, 0.3].sample(random: random)).round(1)
+        disturbance = item(random, DISTURBANCES, begins_at, %w[writer standby].sample(random: random))
         # The next writer is usually the first standby, which must be able to catch up.
         disturbance.tap { |it| it.on = ['last standby'] if it.fault == 'table-lock' }
       end

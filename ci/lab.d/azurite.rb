@@ -51,10 +51,13 @@ class Lab
     def request(method, query, *arguments)
       headers = ["x-ms-date:#{Time.now.httpdate}", 'x-ms-version:2023-11-03']
       empty_standard_headers = [''] * 11
-      signed = [method, *empty_standard_headers, *headers, "/#{ACCOUNT}/#{ACCOUNT}/#{CONTAINER}", *query.map { |pair| pair.join(':') }].join("\n")
+      resource = ["/#{ACCOUNT}/#{ACCOUNT}/#{CONTAINER}", *query.map { |pair| pair.join(':') }]
+      signed = [method, *empty_standard_headers, *headers, *resource].join("\n")
       headers << "Authorization: SharedKey #{ACCOUNT}:#{OpenSSL::HMAC.base64digest('SHA256', KEY.unpack1('m'), signed)}"
-      Lab.run!(*%W[ip netns exec #{@namespace} curl --silent --max-time 60 --fail-with-body --noproxy * --cacert ca.pem -X #{method}], *arguments,
-               *headers.flat_map { |header| ['-H', header] }, "#{url}/#{CONTAINER}?#{query.map { |pair| pair.join('=') }.join('&')}", chdir: @dir)
+      curl = %W[curl --silent --max-time 60 --fail-with-body --noproxy * --cacert ca.pem -X #{method}]
+      header_options = headers.flat_map { |header| ['-H', header] }
+      target = "#{url}/#{CONTAINER}?#{query.map { |pair| pair.join('=') }.join('&')}"
+      Lab.run!('ip', 'netns', 'exec', @namespace, *curl, *arguments, *header_options, target, chdir: @dir)
     end
   end
 end

@@ -42,10 +42,12 @@ class Lab
 
     # Runs one hook of all jobs in parallel and waits for all of them.
     def run_script(kind, env: {})
-      results = jobs.select { |j| script?(j, kind) }.map { |j| [j, Thread.new { run_hook(j, kind, env) }] }.map { |j, t| [j, t.value] }
+      threads = jobs.select { |job| script?(job, kind) }.map { |job| [job, Thread.new { run_hook(job, kind, env) }] }
+      results = threads.map { |job, thread| [job, thread.value] }
       failed = results.reject { |_, r| r.ok? }
       return if failed.empty?
-      raise TaskError.new(scripts_failed(kind, failed.map(&:first), results.size), "#{failed.map(&:last).join}#{recent_log_errors}")
+      output = "#{failed.map(&:last).join}#{recent_log_errors}"
+      raise TaskError.new(scripts_failed(kind, failed.map(&:first), results.size), output)
     end
 
     # Unmonitors all services, then runs the drain scripts in parallel. As in BOSH, stdout must be exactly one integer,
@@ -54,7 +56,10 @@ class Lab
     def drain(job_change = 'job_shutdown', resize: false)
       unmonitor
       draining = jobs.select { |j| script?(j, 'drain') }
-      draining.map { |j| Thread.new { drain_job(j, job_change, draining.size, resize) }.tap { |thread| thread.report_on_exception = false } }.map(&:value).join
+      threads = draining.map do |job|
+        Thread.new { drain_job(job, job_change, draining.size, resize) }.tap { |it| it.report_on_exception = false }
+      end
+      threads.map(&:value).join
     end
 
     def unmonitor = services.each { |s| monit('unmonitor', s) }
@@ -84,8 +89,10 @@ class Lab
     def stop
       names = services
       names.each { |s| monit('stop', s) }
-      failed = names.map { |s| [s, Thread.new { @vm.exec(stop_program(s), limit: 300) }] }.map { |s, t| [s, t.value] }.reject { |_, r| r.ok? }
-      raise Error, "#{@vm.name}: failed to stop #{failed.map { |s, r| "#{s} (#{r.to_s.strip})" }.join(', ')}" if failed.any?
+      threads = names.map { |service| [service, Thread.new { @vm.exec(stop_program(service), limit: 300) }] }
+      results = threads.map { |service, thread| [service, thread.value] }
+      failures = results.filter_map { |service, result| "#{service} (#{result.to_s.strip})" unless result.ok? }
+      raise Error, "#{@vm.name}: failed to stop #{failures.join(', ')}" if failures.any?
     end
 
     def monit(*arguments, limit: 30) = @vm.exec(*MONIT, *arguments, limit: limit)
@@ -98,7 +105,7 @@ class Lab
       end.to_h
     end
 
-    def services = Dir[@vm.vcap('monit', 'job', '*.monitrc')].sort.flat_map { |f| File.read(f).scan(/^check process (\S+)/).flatten }
+    def services = monit_files.flat_map { |text| text.scan(/^check process (\S+)/).flatten }
 
     def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, env: SCRIPT_ENV, limit: SCRIPT_TIMEOUT)
 
@@ -106,7 +113,11 @@ class Lab
 
     private
 
-    def scripts_failed(kind, failed, total) = "#{@vm.name}: #{failed.size} of #{total} #{kind} scripts failed. Failed Jobs: #{failed.join(', ')}."
+    def monit_files = Dir[@vm.vcap('monit', 'job', '*.monitrc')].map { |file| File.read(file) }
+
+    def scripts_failed(kind, failed, total)
+      "#{@vm.name}: #{failed.size} of #{total} #{kind} scripts failed. Failed Jobs: #{failed.join(', ')}."
+    end
 
     def make_job_dir(inside, gid)
       dir = @vm.path(inside)
@@ -119,7 +130,8 @@ class Lab
     # lab.
     def recent_log_errors
       Dir[@vm.vcap('sys', 'log', '*', '*.log')].sort.filter_map do |file|
-        lines = File.foreach(file, encoding: 'BINARY').grep(/\b(WARN|ERROR)\b/n).last(12).map { |line| "  #{line.scrub('?')[0, 300].chomp}\n" }
+        problems = File.foreach(file, encoding: 'BINARY').grep(/\b(WARN|ERROR)\b/n)
+        lines = problems.last(12).map { |line| "  #{line.scrub('?')[0, 300].chomp}\n" }
         "#{@vm.name} #{File.basename(file)}:\n#{lines.join}" if lines.any?
       end.join
     end
@@ -138,7 +150,8 @@ class Lab
       loop do
         result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: SCRIPT_ENV.merge(env), limit: SCRIPT_TIMEOUT)
         unless result.out.strip.match?(/\A[+-]?\d+\z/)
-          raise TaskError.new(scripts_failed('drain', [job], total), "stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}")
+          reason = "stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}"
+          raise TaskError.new(scripts_failed('drain', [job], total), reason)
         end
         seconds = result.out.to_i
         sleep seconds.abs
@@ -148,7 +161,7 @@ class Lab
     end
 
     def stop_program(service)
-      text = Dir[@vm.vcap('monit', 'job', '*.monitrc')].map { |f| File.read(f) }.find { |t| t.match?(/^check process #{service}$/) }
+      text = monit_files.find { |it| it.match?(/^check process #{service}$/) }
       text[/stop program "#{QUIET_WRAPPER} ([^"]+)"/, 1]
     end
 
@@ -191,7 +204,10 @@ class Lab
         File.chmod(path.start_with?('bin/') ? 0o750 : 0o640, file)
         File.chown(0, gid, file)
       end
-      Dir[target, File.join(target, '**/')].each { |d| File.chmod(0o750, d); File.chown(0, gid, d) }
+      Dir[target, File.join(target, '**/')].each do |directory|
+        File.chmod(0o750, directory)
+        File.chown(0, gid, directory)
+      end
       [@vm.vcap('data', 'jobs'), File.dirname(target)].each { |d| File.chmod(0o755, d) }
     end
 

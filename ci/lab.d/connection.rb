@@ -60,6 +60,9 @@ class Lab
 
     # Returns a short message that can be tallied. Codes below 2000 come from the server; the client library's messages
     # contain addresses, which are cut off.
-    def summarize(error) = error.error_number.to_i.between?(1, 1999) ? "ERROR #{error.error_number}" : error.message[/\A[^('0-9]+/].strip
+    def summarize(error)
+      is_from_server = error.error_number.to_i.between?(1, 1999)
+      is_from_server ? "ERROR #{error.error_number}" : error.message[/\A[^('0-9]+/].strip
+    end
   end
 end

@@ -59,7 +59,8 @@ class Lab
     # Both programs exit when stdin closes, so they cannot outlive this process. Their priority is high, because a real
     # network does not compete with the VMs for CPU.
     def start_process(command)
-      @processes << IO.popen(['ip', 'netns', 'exec', @network.switch, 'nice', '-n', '-15', *command], 'w', %i[out err] => ["#{@socket}.log", 'a'])
+      in_switch = ['ip', 'netns', 'exec', @network.switch, 'nice', '-n', '-15', *command]
+      @processes << IO.popen(in_switch, 'w', %i[out err] => ["#{@socket}.log", 'a'])
     end
   end
 end

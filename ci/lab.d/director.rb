@@ -129,9 +129,11 @@ class Lab
 
     # BOSH ignores such properties. In the lab, a test would then run with a default that it meant to change.
     def refuse_undeclared_properties
-      jobs = @manifest.groups.flat_map { |group| group['jobs'] } + @state['properties'].keys.map { |path| { 'name' => path[/[^.]+/] } }
+      overridden = @state['properties'].keys.map { |path| { 'name' => path[/[^.]+/] } }
+      jobs = @manifest.groups.flat_map { |group| group['jobs'] } + overridden
       paths = jobs.uniq.flat_map do |job|
-        declared = Dir.exist?(File.join(@lab.release, 'jobs', job['name'])) ? job_templates(job['name']).property_names : []
+        is_known = Dir.exist?(File.join(@lab.release, 'jobs', job['name']))
+        declared = is_known ? job_templates(job['name']).property_names : []
         JobTemplates.undeclared(declared, properties(job)).map { |path| "#{job['name']}.#{path}" }
       end
       raise Error, "no job spec declares #{paths.uniq.sort.join(', ')}" if paths.any?
@@ -147,12 +149,17 @@ class Lab
     # The canaries come first. Only instances of one AZ are updated in parallel.
     def update_batches(group)
       ordered, canaries = in_update_order(group), @manifest.update.fetch('canaries', 1)
-      [ordered.first(canaries), ordered.drop(canaries)].flat_map { |part| part.group_by { |i| i['az'] }.values.flat_map { |az| az.each_slice(max_in_flight).to_a } }
+      [ordered.first(canaries), ordered.drop(canaries)].flat_map do |phase|
+        by_az = phase.group_by { |instance| instance['az'] }.values
+        by_az.flat_map { |in_az| in_az.each_slice(max_in_flight).to_a }
+      end
     end
 
     # `migrated_from` renames instances at once. Each keeps its previous DNS name until it is updated.
     def rename_migrated_instances
-      targets = @manifest.groups.flat_map { |group| group.fetch('migrated_from', []).map { |from| [from['name'], group['name']] } }.to_h
+      targets = @manifest.groups.flat_map do |group|
+        group.fetch('migrated_from', []).map { |from| [from['name'], group['name']] }
+      end.to_h
       @state['instances'] = @state['instances'].map do |i|
         group = targets[i['group']] or next i
         { 'first_name' => i['name'], 'dns_group' => i['group'] }.merge(i, 'group' => group, 'name' => "#{group}/#{i['index']}")
@@ -171,7 +178,8 @@ class Lab
     def plan_instances(move)
       placement = Placement.new(@state['instances'], deployment: @manifest.deployment, move: move)
       @manifest.groups.flat_map do |group|
-        next placement.instances(group, group.fetch('instances')) if group['jobs'].none? { |job| job['name'] == 'mariadb' }
+        has_members = group['jobs'].any? { |job| job['name'] == 'mariadb' }
+        next placement.instances(group, group.fetch('instances')) unless has_members
         placement.instances(group, @state['nodes'] || group.fetch('instances'), disk: @state['disk'])
       end
     end
@@ -194,9 +202,11 @@ class Lab
       recreate = !created && (recreate || instance.key?('next_number'))
       agent = BoshAgent.new(vm)
       migrate = vm.disk_size != instance['disk'] && !vm.disk_size.nil?
-      return if !force && !recreate && !migrate && agent.applied?(rendered) && @lab.packages_current?(vm) && agent.running?
+      is_requested = force || recreate || migrate
+      return if !is_requested && agent.applied?(rendered) && @lab.packages_current?(vm) && agent.running?
       stopped = vm.stopped?
-      stop_instance(vm, reason: (:recreate if recreate) || (migrate ? :migrate_disk : :update), skip_drain: skip_drain) unless created || stopped
+      stop_reason = (:recreate if recreate) || (migrate ? :migrate_disk : :update)
+      stop_instance(vm, reason: stop_reason, skip_drain: skip_drain) unless created || stopped
       vm.migrate_disk(instance['disk']) if migrate
       vm = replace_vm(vm) if recreate || instance.key?('next_number')
       change_instances { |saved| saved.map { |i| i['name'] == vm.name ? i.except('dns_group') : i } } if instance.key?('dns_group')
@@ -220,7 +230,10 @@ class Lab
     def dns_records(current)
       # BOSH DNS always has these records. The lab starts its server only once a deployment needs it.
       return [] unless @manifest.dns_addresses? || @manifest.aliases.any? || @lab.dns.running?
-      current.flat_map { |i| [Dns.name_of(i.merge('group' => i['dns_group'] || i['group'])), *@manifest.aliases[i['group']]].map { |name| [name, Network.address(i['number'])] } }
+      current.flat_map do |instance|
+        own_name = Dns.name_of(instance.merge('group' => instance['dns_group'] || instance['group']))
+        [own_name, *@manifest.aliases[instance['group']]].map { |name| [name, Network.address(instance['number'])] }
+      end
     end
 
     # Links carry the address that an instance will have after the deploy.

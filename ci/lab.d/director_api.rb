@@ -22,7 +22,10 @@ class Lab
     ADD_USER = 'useradd --no-log-init -M -d / -p "*" -s /bin/bash -G bosh_sudoers "$0"; echo "$1" >"/run/$0.pub"; cat /run/host_key.pub'
 
     def initialize(lab)
-      @lab, @results, @key, @certificate = lab, [], File.join(lab.dir, 'director.key'), File.join(lab.dir, 'director.pem')
+      @lab = lab
+      @results = []
+      @key = File.join(lab.dir, 'director.key')
+      @certificate = File.join(lab.dir, 'director.pem')
     end
 
     def options = %W[--target https://127.0.0.1:25555 --ca-cert #{@certificate} --username any --password any --deployment #{instances.first['deployment']}]
@@ -42,15 +45,24 @@ class Lab
     private
 
     def instances = @lab.vms.map(&:instance)
-    def shell(instance, *script) = @lab.exec(instance['name'], 'sh', '-ec', *script).then { |it| it.ok? ? it.out : raise(Error, it.to_s) }
+    def shell(instance, *script)
+      result = @lab.exec(instance['name'], 'sh', '-ec', *script)
+      result.ok? ? result.out : raise(Error, result.to_s)
+    end
+
+    def describe_vm(instance)
+      instance.slice('id', 'index', 'bootstrap').merge(job_name: instance['group'], ips: [@lab.address(instance['name'])])
+    end
     def task(result) = { id: @results.push(result).size - 1 }.to_json
 
     def respond_to_request(request)
       id = request.path[/\d+/].to_i
       case request.path
       when '/info' then { user_authentication: { type: 'basic' } }.to_json
-      when %r{/vms\z} then task(instances.map { |i| i.slice('id', 'index', 'bootstrap').merge(job_name: i['group'], ips: [@lab.address(i['name'])]).to_json }.join("\n"))
-      when %r{/ssh\z} then JSON.parse(request.body).then { |body| task(body['command'] == 'setup' ? set_up_ssh(body).to_json : '') }
+      when %r{/vms\z} then task(instances.map { |instance| describe_vm(instance).to_json }.join("\n"))
+      when %r{/ssh\z}
+        command = JSON.parse(request.body)
+        task(command['command'] == 'setup' ? set_up_ssh(command).to_json : '')
       when %r{\A/deployments/} then { manifest: YAML.dump('instance_groups' => groups) }.to_json
       when %r{/output\z} then @results.fetch(id)
       when %r{\A/tasks/} then { id: id, state: 'done' }.to_json
@@ -58,11 +70,17 @@ class Lab
       end
     end
 
-    def groups = instances.map { |i| { 'name' => i['group'], 'jobs' => i['jobs'].map { |job| { 'name' => job, 'release' => 'mariadb-galera' } } } }.uniq
+    def groups
+      instances.map do |instance|
+        jobs = instance['jobs'].map { |job| { 'name' => job, 'release' => 'mariadb-galera' } }
+        { 'name' => instance['group'], 'jobs' => jobs }
+      end.uniq
+    end
 
     def set_up_ssh(body)
       instances.select { |i| i['group'] == body.dig('target', 'job') }.map do |i|
-        { status: 'success', job: i['group'], id: i['id'], ip: @lab.address(i['name']), host_public_key: shell(i, ADD_USER, *body['params'].values_at('user', 'public_key')) }
+        host_key = shell(i, ADD_USER, *body['params'].values_at('user', 'public_key'))
+        { status: 'success', job: i['group'], id: i['id'], ip: @lab.address(i['name']), host_public_key: host_key }
       end
     end
   end

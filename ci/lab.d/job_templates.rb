@@ -14,13 +14,16 @@ module JobTemplates
   # Returns the dotted paths of the properties in the tree `given` that are not among the `declared` ones.
   def self.undeclared(declared, given, path = [])
     return [] if declared.include?(path.join('.'))
-    return [path.join('.')] unless given.is_a?(Hash) && (path.empty? || declared.any? { |d| d.start_with?("#{path.join('.')}.") })
+    leads_to_property = path.empty? || declared.any? { |name| name.start_with?("#{path.join('.')}.") }
+    return [path.join('.')] unless given.is_a?(Hash) && leads_to_property
     given.flat_map { |key, value| undeclared(declared, value, path + [key]) }
   end
 
   # Return value of `if_p` and `if_link`. Records whether a branch has been taken, for `else`.
   Branch = Struct.new(:scope, :taken) do
-    def else; yield unless taken; end
+    def else
+      yield unless taken
+    end
     def else_if_p(*names, &blk) = taken ? self : scope.if_p(*names, &blk)
     def else_if_link(name, &blk) = taken ? self : scope.if_link(name, &blk)
   end
@@ -126,7 +129,8 @@ module JobTemplates
     def render(destination, properties: {}, links: {}, spec: {})
       unknown = links.keys - (@spec['consumes'] || []).map { |c| c['name'] }
       raise ArgumentError, "not consumed by this job: #{unknown}" unless unknown.empty?
-      source = destination == 'monit' ? File.join(@dir, 'monit') : File.join(@dir, 'templates', @spec['templates'].key(destination))
+      relative = destination == 'monit' ? 'monit' : File.join('templates', @spec['templates'].key(destination))
+      source = File.join(@dir, relative)
       erb = @compiled[source] ||= ERB.new(File.read(source), trim_mode: '-').tap { |template| template.filename = source }
       copy = Marshal.load(Marshal.dump([spec, effective(properties), links]))
       erb.result(Scope.new(*copy).get_binding)

@@ -213,7 +213,8 @@ class Lab
   # Returns the server's PID inside the VM, or nil. Ignores `--wsrep-recover` and `--version` runs, and exited
   # processes, which have no command line.
   def mariadbd(instance)
-    vm(instance).command_lines('mariadbd').find { |_, line| line.include?(' --') && !line.match?(/--wsrep-recover|--version/) }&.first
+    is_server = ->(line) { line.include?(' --') && !line.match?(/--wsrep-recover|--version/) }
+    vm(instance).command_lines('mariadbd').find { |_, line| is_server.call(line) }&.first
   end
 
   def kill(instance, signal = 'KILL')
@@ -282,14 +283,20 @@ class Lab
   def dns = Dns.new(dir, @network)
 
   # Sets the certificate behind `client_ca`, or removes it if `pem` is nil.
-  def publish_client_ca(pem) = File.join(dir, 'client-ca.pem').then { |file| pem ? File.write(file, pem) : FileUtils.rm_f(file) }
+  def publish_client_ca(pem)
+    file = File.join(dir, 'client-ca.pem')
+    pem ? File.write(file, pem) : FileUtils.rm_f(file)
+  end
 
   # Replaces the saved instances with the block's result.
   def change_instances = @state_mutex.synchronize { save(state.merge('instances' => yield(state['instances']))) }
 
   def install_packages
     packages.install(series)
-    vms.each { |v| FileUtils.mkdir_p(v.vcap); link_packages(v) }
+    vms.each do |v|
+      FileUtils.mkdir_p(v.vcap)
+      link_packages(v)
+    end
   end
 
   # A VM keeps the packages of its release until the director updates it.

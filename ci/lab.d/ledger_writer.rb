@@ -63,7 +63,8 @@ class Lab
       wait_for_writes
       writes = @acknowledged[from..]
       gaps = writes.each_cons(2).map { |a, b| b.at - a.at }
-      Stats.new(what, writes.size - 1, gaps.max, @errors[errors..], writes.map(&:by).chunk_while { |a, b| a == b }.map(&:first))
+      writers = writes.map(&:by).chunk(&:itself).map(&:first)
+      Stats.new(what, writes.size - 1, gaps.max, @errors[errors..], writers)
     end
 
     # Waits for four more acknowledged writes.

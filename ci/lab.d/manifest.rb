@@ -25,7 +25,10 @@ class Lab
 
     # Maps the name of an instance group to the DNS aliases of the links that its jobs provide.
     def aliases
-      domains = ->(job) { job.fetch('provides', {}).values.grep(Hash).flat_map { |link| link.fetch('aliases', []) }.map { |a| a.fetch('domain') } }
+      domains = lambda do |job|
+        links = job.fetch('provides', {}).values.grep(Hash)
+        links.flat_map { |link| link.fetch('aliases', []) }.map { |it| it.fetch('domain') }
+      end
       groups.to_h { |group| [group['name'], group['jobs'].flat_map(&domains)] }.reject { |_, names| names.empty? }
     end
 
@@ -142,7 +145,8 @@ class Lab
       return add.call('basicConstraints', 'CA:TRUE', true) if options['is_ca']
       names = options.fetch('alternative_names', [options.fetch('common_name')])
       add.call('subjectAltName', names.map { |n| n.match?(/\A[\d.]+\z/) ? "IP:#{n}" : "DNS:#{n}" }.join(','))
-      add.call('extendedKeyUsage', options.fetch('extended_key_usage', ['server_auth']).map { |usage| usage.sub('_auth', 'Auth') }.join(','))
+      usages = options.fetch('extended_key_usage', ['server_auth'])
+      add.call('extendedKeyUsage', usages.map { |usage| usage.sub('_auth', 'Auth') }.join(','))
     end
   end
 end

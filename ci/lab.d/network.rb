@@ -54,11 +54,14 @@ class Lab
     end
 
     def heal(number)
-      Lab.run!('ip', 'netns', 'exec', namespace(number), 'nft', 'add table inet cut; delete table inet cut') if exist?(namespace(number))
+      return unless exist?(namespace(number))
+      Lab.run!('ip', 'netns', 'exec', namespace(number), 'nft', 'add table inet cut; delete table inet cut')
     end
 
     def remove
-      Dir.children('/run/netns').grep(/\Amg-#{Regexp.escape(@lab)}-(\d+|sw)\z/).each { |n| Lab.run!('ip', 'netns', 'del', n) } if Dir.exist?('/run/netns')
+      return unless Dir.exist?('/run/netns')
+      own = Dir.children('/run/netns').grep(/\Amg-#{Regexp.escape(@lab)}-(\d+|sw)\z/)
+      own.each { |name| Lab.run!('ip', 'netns', 'del', name) }
     end
 
     private

@@ -50,7 +50,10 @@ class Lab
     def retained_keys = request('?versions=').scan(%r{<Version>.*?<Key>(.*?)</Key>}).flatten
 
     # Returns the method and target of each request that the gateway has logged.
-    def request_log = Dir[File.join(@dir, 'client.*.log')].flat_map { |file| File.binread(file).scan(%r{"([A-Z]+ /\S*) HTTP/1.1"}) }.flatten
+    def request_log
+      logs = Dir[File.join(@dir, 'client.*.log')].map { |file| File.binread(file) }
+      logs.flat_map { |text| text.scan(%r{"([A-Z]+ /\S*) HTTP/1.1"}) }.flatten
+    end
 
     def while_full
       quota = "--quota-scope bucket --bucket #{BUCKET}"
@@ -63,7 +66,8 @@ class Lab
 
     # Stops the gateway while the block runs: connections are accepted but get no response.
     def while_hung
-      gateway = `ip netns pids #{@namespace}`.split.find { |pid| File.read("/proc/#{pid}/comm").chomp == 'radosgw' }.then { |pid| Integer(pid) }
+      pids = `ip netns pids #{@namespace}`.split
+      gateway = Integer(pids.find { |pid| File.read("/proc/#{pid}/comm").chomp == 'radosgw' })
       Process.kill('STOP', gateway)
       yield
     ensure
@@ -123,7 +127,8 @@ class Lab
       osd pool default pg num = 1
       osd crush chooseleaf type = 0
       rgw data = #{@dir}
-      rgw frontends = beast ssl_endpoint=#{@address}:7480 ssl_certificate=#{@dir}/tls.pem ssl_private_key=#{@dir}/tls.key
+      rgw frontends = beast ssl_endpoint=#{@address}:7480 ssl_certificate=#{@dir}/tls.pem \
+      ssl_private_key=#{@dir}/tls.key
       rgw dns name = #{HOST}
       rgw thread pool size = 16
       rgw override bucket index max shards = 1

@@ -26,7 +26,8 @@ class Lab
     # own name, the executable lists its programs.
     def self.link_programs(dir)
       names = `#{File.join(dir, 'mariadb-galera')}`.split
-      names.map { |name| File.join(dir, name) }.each { |link| File.symlink('mariadb-galera', link) unless File.symlink?(link) }
+      links = names.map { |name| File.join(dir, name) }
+      links.each { |link| File.symlink('mariadb-galera', link) unless File.symlink?(link) }
     end
 
     # Returns the directory of the compiled package, or nil if it has not been compiled from the current sources.
@@ -53,10 +54,14 @@ class Lab
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
       raise Error, "MariaDB #{series.name} is not installed: run `ci/setup demo mariadb-11.8`" unless names.include?(series.package)
       # A copy, because vcap may not be able to read the checkout.
-      ((Series::ALL.map(&:package) & names) - compiled).each { |name| FileUtils.install(File.join(@release, SST_SCRIPT), File.join(@dir, name, 'bin'), mode: 0o755) }
+      debian_servers = (Series::ALL.map(&:package) & names) - compiled
+      debian_servers.each do |name|
+        FileUtils.install(File.join(@release, SST_SCRIPT), File.join(@dir, name, 'bin'), mode: 0o755)
+      end
       install_mariadb_galera unless compiled.include?('mariadb-galera')
       # Optional, because most benchmarks do not build it.
-      install_executable('galera-backup') if !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
+      uses_cargo_backup = !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
+      install_executable('galera-backup') if uses_cargo_backup
     end
 
     def names = Dir.children(@dir)

@@ -40,7 +40,9 @@ class Lab
         actions = allocate(ACTIONS_SIZE)
         ACTIONS_INIT.call(actions)
         stdio.each_with_index { |io, fd| ACTIONS_ADD_DUP2.call(actions, io.fileno, fd) }
-        pid, argv, envp = allocate(Fiddle::SIZEOF_INT), string_array(command), string_array(env.map { |pair| pair.join('=') })
+        pid = allocate(Fiddle::SIZEOF_INT)
+        argv = string_array(command)
+        envp = string_array(env.map { |pair| pair.join('=') })
         errno = SPAWN.call(pid, argv.ptr, actions, nil, argv, envp)
         raise SystemCallError.new(command.first, errno) unless errno.zero?
         pid[0, Fiddle::SIZEOF_INT].unpack1('i')

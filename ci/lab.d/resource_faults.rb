@@ -30,7 +30,8 @@ class Lab
     def no_inodes(member)
       count = "$(df --output=iavail #{STORE} | tail -1)"
       # The server takes and frees inodes meanwhile, so `touch` may fail before the last one.
-      shell(member, "#{Chaos::Disk::REQUIRE_IMAGE}; mkdir #{STORE}/inodes; cd #{STORE}/inodes; seq $((#{count} + 99)) | xargs touch 2>/dev/null || true")
+      take_all = "mkdir #{STORE}/inodes; cd #{STORE}/inodes; seq $((#{count} + 99)) | xargs touch 2>/dev/null"
+      shell(member, "#{Chaos::Disk::REQUIRE_IMAGE}; #{take_all} || true")
       yield
     ensure
       shell(member, "rm -rf #{STORE}/inodes")
@@ -38,7 +39,8 @@ class Lab
 
     # Replaces each temporary directory with a file system that has these mount options, and runs `script` in it.
     def small_tmp_dir(members, options: 'size=8m', script: 'true')
-      members.each { |member| shell(member, "mount -t tmpfs -o #{options},uid=vcap,gid=vcap tmpfs #{TMP_DIR}; cd #{TMP_DIR}; #{script}") }
+      mount = "mount -t tmpfs -o #{options},uid=vcap,gid=vcap tmpfs #{TMP_DIR}"
+      members.each { |member| shell(member, "#{mount}; cd #{TMP_DIR}; #{script}") }
       yield
     ensure
       members.each { |member| shell(member, "umount --lazy #{TMP_DIR}") }
@@ -135,7 +137,8 @@ class Lab
       expired = certificates.to_h do |variable|
         signer = certificates.find { |ca| ca['certificate'] == variable['ca'] }
         certificate = OpenSSL::X509::Certificate.new(variable['certificate']).tap { |it| it.not_after = Time.now - 1 }
-        [variable['certificate'].strip, certificate.sign(OpenSSL::PKey.read(signer['private_key']), 'SHA256').to_pem.strip]
+        certificate.sign(OpenSSL::PKey.read(signer['private_key']), 'SHA256')
+        [variable['certificate'].strip, certificate.to_pem.strip]
       end
       @lab.vms.flat_map { |vm| Dir[vm.vcap('data/jobs/**/config/tls/*')] }.each do |path|
         File.write(path, File.read(path).gsub(Regexp.union(expired.keys), expired))
@@ -168,7 +171,8 @@ class Lab
 
     def drop_packets(instance, *matches)
       rules = matches.map { |match| "add rule inet fault in iifname eth0 #{match} drop" }
-      shell(instance, "nft 'add table inet fault; add chain inet fault in { type filter hook input priority 0; }; #{rules.join('; ')}'")
+      chain = 'add table inet fault; add chain inet fault in { type filter hook input priority 0; }'
+      shell(instance, "nft '#{chain}; #{rules.join('; ')}'")
       yield
     ensure
       shell(instance, 'nft delete table inet fault')

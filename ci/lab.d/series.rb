@@ -15,7 +15,10 @@ class Lab
     ALL = [new('10.11', 'mariadb', [], '/usr', 'share/mysql'),
            new('11.8', 'mariadb-11-8', [File.expand_path('../../templates/ops/mariadb-11.8.yml', __dir__)], "#{UNPACKED}/usr", 'share/mariadb')].freeze
 
-    def self.named(name) = ALL.find { |series| series.name == name } || raise(Error, "unknown MariaDB series #{name}; expected one of #{ALL.map(&:name).join(', ')}")
+    def self.named(name)
+      found = ALL.find { |series| series.name == name }
+      found or raise Error, "unknown MariaDB series #{name}; expected one of #{ALL.map(&:name).join(', ')}"
+    end
     def self.chosen = named(ENV.fetch('LAB_SERIES', ALL.first.name))
 
     # Path of a MariaDB program inside a VM.
@@ -46,7 +49,8 @@ class Lab
     # libraries loaded later, such as Galera.
     def self.relocate(root)
       loader = File.join(UNPACKED, Dir.glob('usr/lib/*/ld-linux*', base: root).first)
-      programs = Dir[File.join(root, 'usr/{bin,sbin}/*')].select { |file| File.lstat(file).file? && File.binread(file, 4) == "\x7FELF".b }
+      is_elf = ->(file) { File.lstat(file).file? && File.binread(file, 4) == "\x7FELF".b }
+      programs = Dir[File.join(root, 'usr/{bin,sbin}/*')].select(&is_elf)
       system('patchelf', '--set-interpreter', loader, *programs, exception: true)
       system('patchelf', '--force-rpath', '--set-rpath', File.dirname(loader), *programs, exception: true)
     end

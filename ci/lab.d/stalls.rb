@@ -31,13 +31,26 @@ class Lab
     # With several appliers, OPTIMIZE TABLE can deadlock with a write that cascades to its table.
     def applier_deadlock(member, writer)
       name, log = "#{@database}.f#{SecureRandom.hex(3)}_", LogTail.new(@lab.vm(member), LogTail::SERVER)
-      child = ->(n) { "CREATE TABLE #{name}#{n} (id INT PRIMARY KEY, v INT, FOREIGN KEY (id) REFERENCES #{name}#{n - 1} (id) ON DELETE CASCADE ON UPDATE CASCADE);" }
+      child = lambda do |n|
+        "CREATE TABLE #{name}#{n} (id INT PRIMARY KEY, v INT, " \
+          "FOREIGN KEY (id) REFERENCES #{name}#{n - 1} (id) ON DELETE CASCADE ON UPDATE CASCADE);"
+      end
       sql(writer, "CREATE TABLE #{name}1 (id INT PRIMARY KEY, v INT); #{(2..4).map(&child).join}")
       sql(member, 'SET GLOBAL wsrep_slave_threads = 4')
       is_done = false
-      changes = ->(n) { [*(1..4).map { |t| "INSERT INTO #{name}#{t} VALUES (#{n}, 0)" }, "UPDATE #{name}1 SET v = v + 1", "DELETE FROM #{name}1 WHERE id = #{n - 3}"] }
+      changes = lambda do |n|
+        inserts = (1..4).map { |table| "INSERT INTO #{name}#{table} VALUES (#{n}, 0)" }
+        [*inserts, "UPDATE #{name}1 SET v = v + 1", "DELETE FROM #{name}1 WHERE id = #{n - 3}"]
+      end
       clients = [changes, ->(_) { ["OPTIMIZE TABLE #{name}3; DO SLEEP(0.1)"] }].map do |statements|
-        Thread.new { with_session(writer, 'DO 1') { |session| (1..).each { |n| is_done ? break : statements.call(n).each { |it| session.query_once(it) } } } }
+        Thread.new do
+          with_session(writer, 'DO 1') do |session|
+            (1..).each do |n|
+              break if is_done
+              statements.call(n).each { |statement| session.query_once(statement) }
+            end
+          end
+        end
       end
       # The conflict is also logged, but resolves itself, if the later transaction is the one that requests the lock.
       is_done = Lab.wait('a conflict between appliers', 90) { log.read.match?(/^request: \(\d+\s+seqno \d+\s+wsrep \(toi/) }
@@ -51,7 +64,10 @@ class Lab
     def crash_rollback(member, rows: 300_000)
       sql(member, "CREATE OR REPLACE TABLE #{@database}.batch (id INT PRIMARY KEY, v BIGINT, KEY (v))")
       with_session(member, 'BEGIN') do |batch|
-        (1..rows).step(20_000) { |n| batch.query_once("INSERT INTO #{@database}.batch SELECT seq, CRC32(seq) FROM #{@database}.seq_#{n}_to_#{n + 19_999}") or raise Error, 'the batch failed' }
+        (1..rows).step(20_000) do |first|
+          values = "SELECT seq, CRC32(seq) FROM #{@database}.seq_#{first}_to_#{first + 19_999}"
+          batch.query_once("INSERT INTO #{@database}.batch #{values}") or raise Error, 'the batch failed'
+        end
         @lab.kill(member)
       end
       yield "INSERT INTO #{@database}.batch VALUES (1, 0)"
@@ -59,7 +75,8 @@ class Lab
 
     # Leaves `free_kib` on each disk, apart from its reserve.
     def full_disk(*members, free_kib: 20_000)
-      members.each { |member| shell(member, "#{Chaos::Disk::REQUIRE_IMAGE}; fallocate -l $(($(df -k --output=avail /var/vcap/store | tail -1) - #{free_kib}))K #{FILLER}") }
+      size = "$(($(df -k --output=avail /var/vcap/store | tail -1) - #{free_kib}))K"
+      members.each { |member| shell(member, "#{Chaos::Disk::REQUIRE_IMAGE}; fallocate -l #{size} #{FILLER}") }
       yield
     ensure
       members.each { |member| shell(member, "rm -f #{FILLER}") }
@@ -77,7 +94,8 @@ class Lab
       sql(writer, "CREATE TABLE IF NOT EXISTS #{@database}.wide (id SERIAL PRIMARY KEY, v TEXT)")
       # A virtual link would carry many segments in one packet.
       @lab.members.each { |each| shell(each, 'ip link set eth0 gso_max_size 1500') }
-      shell(member, "nft 'add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in iifname eth0 meta length > 1450 drop'")
+      chain = 'add table inet cut; add chain inet cut in { type filter hook input priority 0; }'
+      shell(member, "nft '#{chain}; add rule inet cut in iifname eth0 meta length > 1450 drop'")
       in_background(writer, "INSERT INTO #{@database}.wide (v) VALUES (REPEAT('x', 3000))")
       yield
     ensure

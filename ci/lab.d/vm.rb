@@ -36,7 +36,8 @@ class Lab
       @network.set_link(instance['number'], true)
       command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount', '--uts',
                  '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-'), MOUNT_OPTIONS]
-      outer = Process.spawn({ 'PATH' => PATH }, *command, in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'], pgroup: true, **SPAWN_OPTIONS)
+      output = { in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'] }
+      outer = Process.spawn({ 'PATH' => PATH }, *command, **output, pgroup: true, **SPAWN_OPTIONS)
       Process.detach(outer)
       pid = Lab.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
       File.write(File.join(root, 'init.pid'), "#{pid} #{start_time(pid)}")
@@ -59,7 +60,10 @@ class Lab
     def up? = !init_pid.nil?
 
     # True after `bosh stop`, until the instance is started through the director or monit.
-    def stopped? = File.exist?(File.join(root, 'stopped')) && !(up? && BoshAgent.new(self).process_states.value?('running'))
+    def stopped?
+      return false unless File.exist?(File.join(root, 'stopped'))
+      !(up? && BoshAgent.new(self).process_states.value?('running'))
+    end
     def mark_stopped = FileUtils.touch(File.join(root, 'stopped'))
     def clear_stopped = FileUtils.rm_f(File.join(root, 'stopped'))
 
@@ -106,7 +110,8 @@ class Lab
 
     # Replaces this process with the command, which inherits the terminal.
     def exec_interactive(*command)
-      Kernel.exec({ 'PATH' => OPERATOR_PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *nsenter_command(*command), **SPAWN_OPTIONS)
+      env = { 'PATH' => OPERATOR_PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }
+      Kernel.exec(env, *nsenter_command(*command), **SPAWN_OPTIONS)
     end
 
     # Returns the host command line that runs `command` in the VM.
@@ -196,7 +201,8 @@ class Lab
       all.each { |process| Process.kill('STOP', process.to_i) if all.include?(parent(process)) rescue nil }
       File.open("/proc/#{pid}/root/var/vcap/store") do |store|
         # If the image is not mounted, this directory is on the host's file system, which must not be shut down.
-        store.ioctl(EXT4_IOC_SHUTDOWN, [EXT4_GOING_FLAGS_NOLOGFLUSH].pack('I')) unless store.stat.dev == File.stat(disk).dev
+        is_mounted = store.stat.dev != File.stat(disk).dev
+        store.ioctl(EXT4_IOC_SHUTDOWN, [EXT4_GOING_FLAGS_NOLOGFLUSH].pack('I')) if is_mounted
       end
     rescue Errno::EIO
       # The file system has already been aborted and accepts no more writes.
@@ -225,7 +231,8 @@ class Lab
     end
 
     def make_directories
-      %w[bosh store monit/job sys/run sys/log data/sys data/jobs data/tmp jobs packages instance].each { |d| FileUtils.mkdir_p(vcap(d)) }
+      directories = %w[bosh store monit/job sys/run sys/log data/sys data/jobs data/tmp jobs packages instance]
+      directories.each { |directory| FileUtils.mkdir_p(vcap(directory)) }
       File.chmod(0o755, vcap('data/tmp'))
       File.write(File.join(root, 'resolv.conf'), "nameserver #{Network::NAME_SERVER}\n")
       { 'id' => instance['id'], 'az' => instance['az'], 'name' => instance['group'], 'deployment' => instance['deployment'] }

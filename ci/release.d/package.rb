@@ -63,7 +63,8 @@ module Release
 
     # Symlinks are archived as symlinks, so the digest covers the target path.
     def digest(file)
-      "sha256:#{File.symlink?(file) ? Digest::SHA256.hexdigest(File.readlink(file)) : Digest::SHA256.file(file).hexdigest}"
+      sum = File.symlink?(file) ? Digest::SHA256.hexdigest(File.readlink(file)) : Digest::SHA256.file(file).hexdigest
+      "sha256:#{sum}"
     end
 
     def mode(file)

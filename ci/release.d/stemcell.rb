@@ -53,7 +53,8 @@ module Release
       + %{!O0:%{O*:%{!D_FORTIFY_SOURCE*:%{!U_FORTIFY_SOURCE:-D_FORTIFY_SOURCE=#{fortify_level}}}}}
 
       *cc1:
-      + -Wformat -Wformat-security -fstack-clash-protection -fcf-protection %{!nostdlib:%{!fstack-protector*:-fstack-protector-strong}}
+      + -Wformat -Wformat-security -fstack-clash-protection -fcf-protection \
+      %{!nostdlib:%{!fstack-protector*:-fstack-protector-strong}}
 
       *link:
       + -z relro --as-needed %{!shared:-z now}

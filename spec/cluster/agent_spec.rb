@@ -83,7 +83,8 @@ RSpec.describe 'the agent API', type: :cluster do
     File.write("#{lab.dir}/page.html", live.sub(reload, '') + <<~HTML)
       <script>
         // A long address is cut off on purpose.
-        const wide = [...document.querySelectorAll(':not(.address span)')].filter(it => it.checkVisibility() && it.scrollWidth > it.clientWidth)
+        const wide = [...document.querySelectorAll(':not(.address span)')]
+          .filter(it => it.checkVisibility() && it.scrollWidth > it.clientWidth)
         document.title = `wider than ${innerWidth}: [${wide.map(it => it.tagName)}]`
       </script>
     HTML

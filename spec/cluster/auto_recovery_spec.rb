@@ -307,11 +307,11 @@ RSpec.describe 'automatic recovery', type: :cluster do
   end
 
   describe 'if Galera rolls the cluster back' do
-    KEEP_GROUP_NAME = 'for a; do shift; [[ $a == --wsrep?cluster?name=* ]] || set -- "$@" "$a"; done'
+    keep_group_name = 'for a; do shift; [[ $a == --wsrep?cluster?name=* ]] || set -- "$@" "$a"; done'
 
     # The wrapper defeats the new group name, as a manual start could.
     it 'elects no writer, reports the missing commits, and restores them by the printed steps' do
-      with_program_wrappers([0, 1, 2], 'mariadbd', KEEP_GROUP_NAME) do
+      with_program_wrappers([0, 1, 2], 'mariadbd', keep_group_name) do
         write(0, 'before the rollback')
         expect_nothing_lost
         crash_and_bootstrap
@@ -324,7 +324,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect(ctl(0, 'rejoin').text).to include('a rejoin would discard them')
       expect([status.status, status.text]).to match([12, a_string_matching(/commits are missing/)])
       expect(status.text).not_to match(/vote|abandon-data/)
-      10.times { expect(observation(2).dig('writer', 'phase')).to eq('closed'); sleep 0.3 }
+      10.times do
+        expect(observation(2).dig('writer', 'phase')).to eq('closed')
+        sleep 0.3
+      end
       lab.monit(2, 'stop', 'mariadb')
       wait('mysql/2 to stop') { lab.mariadbd(2).nil? }
       source = status.text[%r{galera-ctl bootstrap (mysql/\d)}, 1]
@@ -356,8 +359,12 @@ RSpec.describe 'automatic recovery', type: :cluster do
       locks.each(&:join)
       lab.power_on(1, 2)
       # Plain Galera would recover the view of the two, and later admit mysql/0 by IST.
-      [1, 2].each { |i| wait_detail("mysql/#{i}", %r{MembersUnreachable: the state of mysql/0 .*may have transactions that the members of that view had not applied}) }
-      10.times { expect([1, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil]); sleep 0.3 }
+      unapplied = /may have transactions that the members of that view had not applied/
+      [1, 2].each { |i| wait_detail("mysql/#{i}", %r{MembersUnreachable: the state of mysql/0 .*#{unapplied}}) }
+      10.times do
+        expect([1, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
+        sleep 0.3
+      end
       lab.power_on(0)
       wait_healthy
       expect_nothing_lost
@@ -371,7 +378,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.power_off(1, 2)
       lab.power_on(0)
       wait_detail('mysql/0', %r{MembersUnreachable: mysql/1 .*galera-ctl bootstrap mysql/0 --accept-missing mysql/1 --accept-missing mysql/2})
-      10.times { expect(lab.mariadbd(0)).to be_nil; sleep 0.3 }
+      10.times do
+        expect(lab.mariadbd(0)).to be_nil
+        sleep 0.3
+      end
       lab.power_on(1, 2)
       wait_healthy
       expect_nothing_lost

@@ -24,7 +24,8 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
       ALTER DATABASE shop CHARACTER SET utf8mb4;
       CREATE DATABASE store; USE store; GRANT ALL ON store.* TO owner;
       CREATE TABLE carts (id INT PRIMARY KEY); INSERT INTO carts VALUES (1), (2);
-      CREATE TABLE items (id INT PRIMARY KEY, cart_id INT, FOREIGN KEY (cart_id) REFERENCES carts (id) ON DELETE CASCADE);
+      CREATE TABLE items (id INT PRIMARY KEY, cart_id INT,
+        FOREIGN KEY (cart_id) REFERENCES carts (id) ON DELETE CASCADE);
       INSERT INTO items VALUES (10, 1), (20, 2);
       CREATE TRIGGER store.qualified BEFORE INSERT ON store.carts FOR EACH ROW SET @inserted = NEW.id;
       CREATE DATABASE legacy; CREATE TABLE legacy.visits (id INT PRIMARY KEY) ENGINE = Aria

@@ -246,7 +246,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
 
   it 'fails post-stop while the server runs, so that BOSH does not detach the disk', :gate do
     alive = hook(2, 'post-stop')
-    expect([alive.status, alive.err]).to match([1, %r{still running on mysql/2: galera-start \(process \d+\) and mariadbd \(process \d+\)\. The disk must not be detached}])
+    processes = /galera-start \(process \d+\) and mariadbd \(process \d+\)/
+    expect([alive.status, alive.err]).to match([1, %r{still running on mysql/2: #{processes}\. The disk must not be detached}])
     expect(synced?(2)).to be(true)
   end
 

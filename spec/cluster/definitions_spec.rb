@@ -28,7 +28,8 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
   it 'names exactly the objects that differ, until they are repaired' do
     rows(0, <<~SQL)
       CREATE DATABASE `a-b`; USE `a-b`;
-      CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, a INT, words TEXT, FULLTEXT (words)); INSERT INTO t (a) VALUES (1);
+      CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, a INT, words TEXT, FULLTEXT (words));
+      INSERT INTO t (a) VALUES (1);
       CREATE TABLE child (id INT PRIMARY KEY, t INT REFERENCES t (id)); CREATE TABLE copy AS SELECT id, a FROM t;
       CREATE TABLE parts (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2; CREATE SEQUENCE s NOCACHE;
       CREATE VIEW v AS SELECT id FROM t; CREATE VIEW same AS SELECT a FROM t;

@@ -97,7 +97,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
     expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
     expect(out.lines.last).to eq("Status:   HEALTHY. 3 of 3 members synced; tolerates 1 failure.\n")
-    expect(ctl(0, 'status').text).to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* mysql/1 #{lab.address(1)} z2 (writer|standby) Synced \d+ 0 0 \d+%})
+    member_row = %r{mysql/1 #{lab.address(1)} z2 (writer|standby) Synced \d+ 0 0 \d+%}
+    expect(ctl(0, 'status').text).to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* #{member_row}})
     results = lab.run_errand('diagnose')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)
@@ -240,7 +241,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     result = ctl(0, 'diagnose')
     # If the first poll fell between two pauses, the diagnosis is the same but unconfirmed, so run it again.
     result = ctl(0, 'diagnose') if result.status == 10 && result.text.include?('s earlier the diagnosis was')
-    expect([result.status, result.text]).to match([10, a_string_matching(%r{WritesStalled.*paused by flow control from mysql/2.*two polls, [5-9] s apart.*paused for (\d\d|100) %})])
+    evidence = /two polls, [5-9] s apart.*paused for (\d\d|100) %/
+    expect([result.status, result.text]).to match([10, a_string_matching(%r{WritesStalled.*paused by flow control from mysql/2.*#{evidence}})])
   ensure
     # Replicated, because the busy applier would abort a local DROP TRIGGER with error 1317.
     rows(2, "SET GLOBAL slave_run_triggers_for_rbr='NO'; DROP TRIGGER IF EXISTS x.slow")
@@ -304,7 +306,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait('both members to persist the view of two') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     total_outage
     status, text, codes = wait_diagnosis('NoQuorum')
-    expect([status, codes['mysql/2'], text]).to match([11, 'MemberDown', a_string_matching(%r{behind, in transactions: mysql/2 by \d+.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)])
+    lag = %r{behind, in transactions: mysql/2 by \d+}i
+    expect([status, codes['mysql/2'], text]).to match([11, 'MemberDown', a_string_matching(%r{#{lag}.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)])
     expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     record_observations('crashed')
     expect(errand(0).values.map(&:status)).to eq([0])

@@ -129,8 +129,9 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.exec(0, 'sh', '-c', session.call('LOCK TABLES x.locked READ; SELECT SLEEP(300)'))
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
+    alter_session = /session \d+ \(ALTER\s+TABLE,\s+table\s+x\.locked,\s+user\s+\w+\)/
     expect_diagnosis('WritesStalled', 12, { 'mysql/0' => 'WritesStalled' },
-                     screen: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE,\s+table\s+x\.locked,\s+user\s+\w+\)/, /stays in the cluster because stalled_member_timeout/,
+                     screen: [/writes have been blocked for \d+ s: #{alter_session}/, /stays in the cluster because stalled_member_timeout/,
                               %r{DOWN.*Writes are blocked on the writer, mysql/0}, /-e 'SHOW PROCESSLIST'/])
     wait('the health check to fail', 90) { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
@@ -217,8 +218,9 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it 'diagnoses each stage of a growing partition from both sides, takes no action, and recovers when it heals' do
     lab.isolate(2)
     [0, 1].each { |i| cut_group(2, i) }
+    missing_peers = /2 of the 3 members of the last primary view are not reachable/
     expect_diagnosis('MembersUnreachable', 12, { 'mysql/2' => 'NonPrimary' }, from: 2,
-                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Caution Bootstrap only with galera-ctl/],
+                     messages: [%r{mysql/2 is running without quorum; #{missing_peers}}, /Caution Bootstrap only with galera-ctl/],
                      screen: [/Status: DOWN since \d\d:\d\d:\d\d UTC. No reachable member has quorum/, %r{mysql/2 non-Primary \d+ running; rejects queries},
                               %r{mysql/0 unreachable \? no response}, %r{Automatic recovery is waiting for mysql/0, mysql/1\. 1\. .* bosh cck},
                               /galera-ctl bootstrap --dry-run/, %r{Runbook: galera-ctl runbook MembersUnreachable}])
@@ -258,8 +260,9 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     others = [lab.mariadbd(0), lab.mariadbd(2)]
     lab.sql(1, 'SET SESSION wsrep_on = OFF, sql_log_bin = OFF; DROP TABLE x.t')
     expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1)')).to be_ok
+    data_is_kept = /Its data is kept until an operator decides/
     report = expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' },
-                            screen: [%r{mysql/1 \S+ z2 - Inconsistent}, /lost an inconsistency vote over table x.t and was removed.*Its data is kept until an operator decides/])
+                            screen: [%r{mysql/1 \S+ z2 - Inconsistent}, /lost an inconsistency vote over table x.t and was removed.*#{data_is_kept}/])
     expect(report['warnings'].map { |w| w['message'] }).not_to include(/cannot reach/)
     wait_detail('mysql/1', /Galera removed this member as inconsistent/)
     lab.monit(1, 'restart', 'mariadb')

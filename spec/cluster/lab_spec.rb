@@ -3,7 +3,7 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'the lab', type: :cluster do
-  ENTRY = File.join(RELEASE_DIR, 'ci', 'lab')
+  def lab_command = File.join(RELEASE_DIR, 'ci', 'lab')
 
   def leftovers(name)
     namespaces = Dir.exist?('/run/netns') ? Dir.children('/run/netns').grep(/\Amg-#{name}-/) : []
@@ -17,15 +17,15 @@ RSpec.describe 'the lab', type: :cluster do
 
   it 'is fully removed by `down` after `up` was killed at any point' do
     [0.4, 1.5, 3].each do |seconds|
-      up = Process.spawn(ENTRY, '--lab', 'killed', 'up', *ClusterSpec::MINIMAL.flat_map { |o| ['--ops', o] }, %i[out err] => '/dev/null')
+      up = Process.spawn(lab_command, '--lab', 'killed', 'up', *ClusterSpec::MINIMAL.flat_map { |o| ['--ops', o] }, %i[out err] => '/dev/null')
       sleep seconds
       Process.kill('KILL', up)
       Process.wait(up)
-      expect(system(ENTRY, '--lab', 'killed', 'down')).to be(true)
+      expect(system(lab_command, '--lab', 'killed', 'down')).to be(true)
       expect(leftovers('killed')).to eq(nothing), "killed after #{seconds} s"
     end
   ensure
-    system(ENTRY, '--lab', 'killed', 'down')
+    system(lab_command, '--lab', 'killed', 'down')
   end
 
   it "deploys a change instance by instance in BOSH's order, and coexists with another lab" do
@@ -54,7 +54,7 @@ RSpec.describe 'the lab', type: :cluster do
 
   it 'exits with 1 for a failed command and 2 for a usage error' do
     { %w[--lab none status] => 1, %w[dance] => 2, [] => 2, %w[--lab none sql 0 SELECT] => 1, %w[--help] => 0 }.each do |arguments, status|
-      system(ENTRY, *arguments, %i[out err] => '/dev/null')
+      system(lab_command, *arguments, %i[out err] => '/dev/null')
       expect($?.exitstatus).to eq(status), arguments.join(' ')
     end
   end

@@ -46,7 +46,10 @@ RSpec.describe 'maintenance mode', type: :cluster do
     starts = -> { instances.to_h { |i| [i, events(i, 'mariadbd.started')] } }
     before = starts.call
     yield
-    10.times { expect(starts.call).to eq(before); sleep 0.5 }
+    10.times do
+      expect(starts.call).to eq(before)
+      sleep 0.5
+    end
   end
 
   # The supervisor clears a used override at its next probe. An unused one lasts for an hour.
@@ -90,7 +93,8 @@ RSpec.describe 'maintenance mode', type: :cluster do
     it 'keeps a killed mariadbd down across supervisor restarts, and reports why' do
       expect_no_start(2) do
         lab.kill(2)
-        wait_detail('mysql/2', /maintenance of the whole cluster is on, by alice: a new switch .*nothing is started or recovered automatically; otherwise: join/)
+        consequence = /nothing is started or recovered automatically; otherwise: join/
+        wait_detail('mysql/2', /maintenance of the whole cluster is on, by alice: a new switch .*#{consequence}/)
         lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
         wait_detail('mysql/2', /maintenance of the whole cluster is on/)
         lab.monit(2, 'restart', 'mariadb')

@@ -43,7 +43,8 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
 
   def write_to_old_cluster
     @old.sql(<<~SQL)
-      INSERT INTO app.orders (note, price, placed, changed, flags, receipt) VALUES ('später 😀', 2.25, NOW(6), NOW(), 3, 0x00ff);
+      INSERT INTO app.orders (note, price, placed, changed, flags, receipt)
+        VALUES ('später 😀', 2.25, NOW(6), NOW(), 3, 0x00ff);
       UPDATE app.orders SET price = price + 1; DELETE FROM app.orders WHERE id = 2;
       REPLACE INTO left_behind.notes VALUES (1);
     SQL

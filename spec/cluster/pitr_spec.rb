@@ -57,7 +57,9 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     wait_protected
     expect(backup_names.size).to eq(1)
     encrypted = store.get(store.keys.grep(/data.mbstream.zst.age/).first)
-    expect(Lab.run!('bash', '-o', 'pipefail', '-c', "age -d -i <(echo #{identity}) | zstd -d", stdin_data: encrypted, binmode: true)).to start_with('XBSTCK01')
+    decrypt = "age -d -i <(echo #{identity}) | zstd -d"
+    stream = Lab.run!('bash', '-o', 'pipefail', '-c', decrypt, stdin_data: encrypted, binmode: true)
+    expect(stream).to start_with('XBSTCK01')
     wrong = backup(0, 'verify', '--identity', '/dev/stdin', stdin: new_identity)
     expect(status_and_error(wrong)).to match([1, /no private key matches/])
     expect(backup(0, 'list').out).not_to include('CORRUPT')

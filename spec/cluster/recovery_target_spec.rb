@@ -52,7 +52,8 @@ RSpec.describe 'recovery targets', type: :cluster do
     before = dump(name, '--before-transaction', mistake)
     expect(ids_in(before)).to eq([*1..13])
     last = mistake[/\d+/]
-    boundary = /Last applied transaction #{last} at .* INSERT #{database}.t \(1 row\) First left out transaction #{mistake} at .* DROP TABLE/
+    first_left_out = /First left out transaction #{mistake} at .* DROP TABLE/
+    boundary = /Last applied transaction #{last} at .* INSERT #{database}.t \(1 row\) #{first_left_out}/
     expect(error_text(before)).to match(boundary)
     expect(error_text(expect_success(run('unpack', name, '--to-transaction', last)))).to match(boundary)
     lab.exec(0, 'rm', '-rf', '/var/vcap/store/mariadb/data.unpacked')
@@ -70,7 +71,8 @@ RSpec.describe 'recovery targets', type: :cluster do
     }
     rows(0, <<~SQL)
       USE #{database};
-      CREATE TABLE parent (id INT PRIMARY KEY, #{columns.keys.each_with_index.map { |type, i| "c#{i} #{type}" }.join(', ')});
+      CREATE TABLE parent (id INT PRIMARY KEY,
+        #{columns.keys.each_with_index.map { |type, i| "c#{i} #{type}" }.join(', ')});
       CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE);
       CREATE TRIGGER audit AFTER INSERT ON parent FOR EACH ROW INSERT INTO t VALUES (NEW.id);
       INSERT INTO parent SELECT seq, #{columns.values.join(', ')} FROM seq_1_to_300;

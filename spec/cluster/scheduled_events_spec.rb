@@ -24,7 +24,8 @@ RSpec.describe 'scheduled events', type: :cluster do
 
   before(:context) do
     rows(0, <<~SQL)
-      CREATE DATABASE shop; CREATE TABLE shop.runs (id SERIAL PRIMARY KEY, slot BIGINT, node TEXT); CREATE USER app; GRANT ALL ON shop.* TO app;
+      CREATE DATABASE shop; CREATE TABLE shop.runs (id SERIAL PRIMARY KEY, slot BIGINT, node TEXT);
+      CREATE USER app; GRANT ALL ON shop.* TO app;
       CREATE DEFINER = app EVENT shop.tick ON SCHEDULE EVERY 2 SECOND STARTS '2020-01-01'
         DO INSERT INTO shop.runs (slot, node) VALUES (UNIX_TIMESTAMP() DIV 2, #{Lab::MEMBER_NAME});
       CREATE EVENT shop.paused ON SCHEDULE EVERY 1 DAY DO DO 1

@@ -102,7 +102,10 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       wait('the supervisor to exit with mariadbd') { supervisor(2).nil? }
       wait('the health check to report stopped') { http(2, '/').then { |status, body| status == 503 && body.start_with?('stopped:') } }
       # Wait for several monit cycles.
-      10.times { expect(lab.mariadbd(2)).to be_nil; sleep 0.5 }
+      10.times do
+        expect(lab.mariadbd(2)).to be_nil
+        sleep 0.5
+      end
     ensure
       lab.monit(2, 'start', 'mariadb')
       wait_healthy

@@ -125,7 +125,8 @@ RSpec.describe 'Alert rules' do
       after = own.include?(:gone) ? {} : before.merge(*own)
       (before.keys | after.keys).map do |series|
         name, labels = series.delete_suffix('}').split('{')
-        labels = [%(job="galera",instance="#{deployment}-#{instance}",deployment="#{deployment}",cluster="galera",member="#{instance}"), *labels].join(',')
+        labels = [%(job="galera",instance="#{deployment}-#{instance}",deployment="#{deployment}"),
+                  %(cluster="galera",member="#{instance}"), *labels].join(',')
         later = after[series].nil? ? 'stale' : "#{after[series]}#{'x70' unless after[series].to_s.end_with?('x9')}"
         { 'series' => "#{'mariadb_galera_' unless name.start_with?('mysql_')}#{name}{#{labels}}", 'values' => "#{before.fetch(series, '_')}x#{before.key?(series) ? 4 : 5} #{later}" }
       end

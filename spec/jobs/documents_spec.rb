@@ -51,12 +51,18 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   # Without --instance an errand fails while any instance is stopped or gone, and mysql/0 may be that instance.
   it 'advise errands and bosh ssh only on a running instance' do
-    advice = sources.grep_v(/tests/) + Dir.glob('{jobs/*/spec,src/guide/{troubleshooting,explanation}/**/*.md,src/guide/how-to/{operate,back-up}/*.md,templates/monitoring/alerts.yml}', base: RELEASE_DIR)
+    patterns = %w[jobs/*/spec src/guide/{troubleshooting,explanation}/**/*.md src/guide/how-to/{operate,back-up}/*.md
+                  templates/monitoring/alerts.yml]
+    advice = sources.grep_v(/tests/) + Dir.glob(patterns, base: RELEASE_DIR)
     expect(scan_files(%r{bosh run-errand [a-z-]++(?! --instance mysql/[N1-9]).*|bosh ssh mysql/0}, advice)).to eq({})
   end
 
   it 'use only galera-ctl commands and options that exist', :executables do
-    commands = scan_files(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*+(?!\/))+)(?: mysql\/\w| [A-Z0-9][\w-]*)?((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
+    subcommands_pattern = %r{(?: --config FILE)?(?: [a-z][a-z-]*+(?!/))+}
+    argument_pattern = %r{ mysql/\w| [A-Z0-9][\w-]*}
+    option_pattern = / --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?/
+    command_pattern = /galera-ctl(#{subcommands_pattern})#{argument_pattern}?(#{option_pattern}*)/
+    commands = scan_files(command_pattern, documents + sources)
     known = help[/Everyday commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten
     expect(known).to include('status', 'rejoin', 'maintenance')
     wrong = commands.flat_map do |path, all|

@@ -115,7 +115,7 @@ RSpec.describe 'templates/', type: :rendering do
     files = render_all([database])
     expect(files['proxy']['config/haproxy.cfg']).to match(/bind \*:3306\n.*10.0.0.0:13306 /m)
     seeded = JSON.parse(files['mariadb']['config/seed.yml'])
-    expect(seeded['users'].map { |user| user['databases'] }.flatten).to match_array(seeded['databases'].map { |database| database['name'] })
+    expect(seeded['users'].map { |user| user['databases'] }.flatten).to match_array(seeded['databases'].map { |it| it['name'] })
     # The prom_scraper addon trusts only this CA, not a job's own.
     trusted = OpenSSL::X509::Certificate.new(YAML.load_file(File.join(@directory, 'cf-variables.yml')).dig('metric_scraper_ca', 'certificate'))
     server_cert, scraper = files['galera-agent'].values_at('config/tls/server.pem', 'config/prom_scraper_config.yml')

@@ -47,7 +47,8 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
       #{as_vcap.join(' ')} mariadbd --defaults-file=#{my_cnf} --wsrep-new-cluster & server=$!
       trap 'kill $server; wait $server' EXIT
       for _ in $(seq 300); do
-        result=$(#{as_vcap.join(' ')} mariadb --defaults-file=#{my_cnf} --batch --skip-column-names --execute="$STATEMENT" 2>&1) && grep -q Synced <<<"$result" && break
+        result=$(#{as_vcap.join(' ')} mariadb --defaults-file=#{my_cnf} --batch --skip-column-names \\
+          --execute="$STATEMENT" 2>&1) && grep -q Synced <<<"$result" && break
         kill -0 $server || break
         sleep 0.1
       done

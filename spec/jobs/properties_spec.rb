@@ -37,7 +37,13 @@ RSpec.describe 'properties', type: :rendering do
     spec.fetch('properties').except(*Rendering::REJECTED_PROPERTIES).each do |property, definition|
       it "#{property} of #{job} is used" do
         default = definition['default']
-        other = values.fetch(property) { [true, false].include?(default) ? !default : default.is_a?(Integer) ? default + 1 : 'other' }
+        other = values.fetch(property) do
+          case default
+          when true, false then !default
+          when Integer then default + 1
+          else 'other'
+          end
+        end
         if link_only.fetch(job, []).include?(property)
           expect(spec['provides'].flat_map { |l| l['properties'] }).to include(property)
           next

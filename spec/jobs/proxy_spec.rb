@@ -145,9 +145,13 @@ RSpec.describe 'job proxy', type: :rendering do
       script = <<~SH
         ip link set lo up
         haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
-        get() { curl --silent --output /dev/null --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --write-out '%{http_code} ' "$@" "http://127.0.0.1:8080/$page"; }
-        for page in '' metrics metrics/haproxy; do get --user "proxy:$PASSWORD"; get --user "proxy:$PASSWORD."; get; done
-        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics/haproxy | grep -cF 'haproxy_backend_status{proxy="mariadb",state="UP"}'
+        get() { curl --silent --output /dev/null --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 \\
+          --write-out '%{http_code} ' "$@" "http://127.0.0.1:8080/$page"; }
+        for page in '' metrics metrics/haproxy; do
+          get --user "proxy:$PASSWORD"; get --user "proxy:$PASSWORD."; get
+        done
+        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics/haproxy |
+          grep -cF 'haproxy_backend_status{proxy="mariadb",state="UP"}'
         kill $haproxy; wait $haproxy
       SH
       output, = Open3.capture2({ 'CONFIG' => path, 'PASSWORD' => password }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
@@ -163,7 +167,8 @@ RSpec.describe 'job proxy', type: :rendering do
       get() { curl --silent --max-time 5 "$@"; }
       get --retry 20 --retry-connrefused --retry-delay 1 127.0.0.1:1936/writer >/dev/null
       cli() { socat - "$0/haproxy.sock" <<<"$1" >/dev/null; }
-      show() { echo "$(get 127.0.0.1:1936/writer), $(get 127.0.0.1:1936), $(get --user proxy:x 127.0.0.1:8080 | grep -o 'Writer: [a-z/0-9]*')"; }
+      page() { get --user proxy:x 127.0.0.1:8080 | grep -o 'Writer: [a-z/0-9]*'; }
+      show() { echo "$(get 127.0.0.1:1936/writer), $(get 127.0.0.1:1936), $(page)"; }
       show
       cli 'set weight mariadb/mysql-1 1'
       show
@@ -181,7 +186,8 @@ RSpec.describe 'job proxy', type: :rendering do
     script = <<~SH
       ip link set lo up
       haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
-      curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --user proxy:x http://127.0.0.1:8080/metrics
+      curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --user proxy:x \\
+        http://127.0.0.1:8080/metrics
       kill $haproxy; wait $haproxy
     SH
     output, = Open3.capture2({ 'CONFIG' => path }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
@@ -198,7 +204,8 @@ RSpec.describe 'job proxy', type: :rendering do
     script = <<~SH
       ip link set lo up
       haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
-      get() { curl --silent --max-time 3 --interface "$1" --retry 20 --retry-connrefused --retry-delay 1 http://127.0.0.1:1936/writer; echo; }
+      get() { curl --silent --max-time 3 --interface "$1" --retry 20 --retry-connrefused --retry-delay 1 \\
+        http://127.0.0.1:1936/writer; echo; }
       get 127.0.0.1
       coproc ruby -e '#{flood}'
       read -r _ <&"${COPROC[0]}"

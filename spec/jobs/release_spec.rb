@@ -61,7 +61,8 @@ RSpec.describe 'The release', type: :rendering do
           next if job == 'diagnose' && lines.last == %(exec /var/vcap/packages/mariadb-galera/bin/galera-ctl diagnose "$@"\n)
           # The writer's fence cannot exec its hook, because it must kill the server if the hook fails.
           command = file == 'bin/on-view-change' ? "exec #{lines.grep(/galera-hook/).first}" : lines.last
-          expect(command).to match(%r{\Aexec /var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+ --config /var/vcap/jobs/\S+\.yml})
+          executable = %r{/var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+}
+          expect(command).to match(%r{\Aexec #{executable} --config /var/vcap/jobs/\S+\.yml})
           config = command[%r{--config /var/vcap/jobs/(\S+)}, 1]
           owner, path = config.split('/', 2)
           expect(jobs.fetch(owner)['templates'].values).to include(path)

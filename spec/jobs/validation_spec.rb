@@ -18,7 +18,10 @@ RSpec.describe 'Property validation', type: :rendering do
   agent_tls = { 'ca' => cert['ca'], 'server' => pair }
   identity = Open3.capture3('age-keygen').first
   recipient = identity[/age1\w+/]
-  mistype = ->(key) { key.sub(/.\Z/) { |last| last.casecmp?('q') ? '2' : last.tr('a-z0-9A-Z', key.start_with?('age') ? 'q' : 'Q') } }
+  mistype = lambda do |key|
+    replacement = key.start_with?('age') ? 'q' : 'Q'
+    key.sub(/.\Z/) { |last| last.casecmp?('q') ? '2' : last.tr('a-z0-9A-Z', replacement) }
+  end
 
   # Returns the job's errors, one per line of the message. `given` maps dotted property names to values.
   define_method(:errors) do |name, given, **options|

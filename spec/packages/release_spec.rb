@@ -7,7 +7,12 @@ require_relative '../../ci/release.d/blobs'
 RSpec.describe 'ci/release' do
   def release(*arguments, env: {}) = Open3.capture3(env, File.join(RELEASE_DIR, 'ci/release'), *arguments)
 
-  around { |example| Dir.mktmpdir { |dir| @dir = dir; example.run } }
+  around do |example|
+    Dir.mktmpdir do |dir|
+      @dir = dir
+      example.run
+    end
+  end
 
   it 'exits with 3 and an explanation when the bosh CLI is not installed' do
     %w[bash dirname env].each { |name| File.symlink(Open3.capture2('which', name).first.chomp, File.join(@dir, name)) }

@@ -25,11 +25,17 @@ module BackupHelpers
   def backup_warnings = warnings.grep(/\A(Backup|(PossibleDataLoss|UnsafeTables): backup )/)
   def ledger_rows(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
   def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
-  def extra_store_entries(instance) = Dir.children(lab.vm(instance).store('mariadb')) - %w[data galera] + Dir[lab.vm(instance).store('mariadb.verifying/*')]
+  def extra_store_entries(instance)
+    vm = lab.vm(instance)
+    Dir.children(vm.store('mariadb')) - %w[data galera] + Dir[vm.store('mariadb.verifying/*')]
+  end
 
   # Waits until the transaction with the GTID `last` is archived after the backup `after`, or else the newest. Returns its ID.
   def wait_archived(last = gtid, after: nil)
-    wait("#{last} to be archived") { sleep(0.5) && backup(0, 'transactions', *after).out.scan(/^([\d.]+) .* #{last} /).flatten.last }
+    wait("#{last} to be archived") do
+      sleep 0.5
+      backup(0, 'transactions', *after).out.scan(/^([\d.]+) .* #{last} /).flatten.last
+    end
   end
 
   # Returns the arguments of the command printed at the end of a restore plan.
@@ -46,13 +52,15 @@ module BackupHelpers
     instances.each do |i|
       file = lab.vm(i).path(lab.exec(i, 'realpath', '/var/vcap/jobs/backup/config/galera-backup.yml').out.chomp)
       File.write(file, JSON.dump(JSON.parse(File.read(file)).merge(changes.transform_keys(&:to_s))))
-      expect_success(lab.exec(i, 'sh', '-ec', "/var/vcap/jobs/backup/bin/stop; #{env.join(' ')} /var/vcap/jobs/backup/bin/start"))
+      restart = "/var/vcap/jobs/backup/bin/stop; #{env.join(' ')} /var/vcap/jobs/backup/bin/start"
+      expect_success(lab.exec(i, 'sh', '-ec', restart))
     end
   end
 
   # Replaces the text of a backup.json with the block's result, and signs it with the instance's authentication key.
   def edit_manifest(instance, file)
-    key = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out).fetch('authentication_key')
+    config = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out)
+    key = config.fetch('authentication_key')
     fields = yield(File.read(file)).sub(/\A\{\s*"hmac": "\h+",/, '')
     message = ['json', file[%r{full/[^/]+/[^/]+\z}], fields].map { |part| [part.bytesize].pack('Q<') + part.b }.join
     File.write(file, %({\n  "hmac": "#{OpenSSL::HMAC.hexdigest('SHA256', key, message)}",#{fields}))

@@ -4,8 +4,10 @@ require_relative '../../../ci/lab.d/ledger_writer'
 require_relative 'cluster_helpers'
 
 module ClusterSpec
-  CLIENT_PROPERTIES = { 'mariadb.seeded_databases' => ['ledger'],
-             'mariadb.seeded_users' => { 'client' => { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' } } }.freeze
+  CLIENT_PROPERTIES = {
+    'mariadb.seeded_databases' => ['ledger'],
+    'mariadb.seeded_users' => { 'client' => { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' } }
+  }.freeze
 
   # Like `with_lab`, plus one client that writes continuously through proxy/0.
   def self.with_lab_and_client(context, name, **options)
@@ -33,7 +35,8 @@ module ClusterSpec
     tails = ->(job, file) { lab.instances_with_job(job).map { |i| Lab::LogTail.new(lab.vm(i), file) } }
     logs = tails.call('mariadb', Lab::LogTail::SUPERVISOR) + tails.call('proxy', 'proxy/galera-proxy.log')
     with_client_load(what, &block)
-    outages = logs.flat_map { |it| it.read.lines }.grep(/ (mariadbd\.crashed|mariadbd\.killed|leave\.isolated|quorum\.lost|proxy\.no_writer) /)
+    outage_event = / (mariadbd\.crashed|mariadbd\.killed|leave\.isolated|quorum\.lost|proxy\.no_writer) /
+    outages = logs.flat_map { |it| it.read.lines }.grep(outage_event)
     expect(outages).to eq([]), "#{what}:\n#{outages.join}"
   end
 
@@ -41,7 +44,10 @@ module ClusterSpec
   def deploy_under_load(what, ops)
     before, handshakes = lab.members.to_h { |i| [i, log(i).lines.size] }, failed_handshakes
     without_outage(what) { lab.deploy(ops: ops) }
-    lab.members.each { |i| expect(log(i).lines.drop(before[i]).join.scan(/view.changed .*primary=true size=1/)).to eq([]), "#{what}: the cluster shrank to #{i} alone" }
+    lab.members.each do |i|
+      lone_views = log(i).lines.drop(before[i]).join.scan(/view.changed .*primary=true size=1/)
+      expect(lone_views).to eq([]), "#{what}: the cluster shrank to #{i} alone"
+    end
     expect(failed_handshakes - handshakes).to eq([]), "#{what}: #{(failed_handshakes - handshakes).join}"
   end
 end

@@ -5,7 +5,8 @@ require 'yaml'
 # The databases, accounts and server settings of templates/cf-deployment.yml, as properties of a lab.
 module CloudFoundry
   PASSWORD = 'secret'
-  jobs = YAML.load_file(File.join(RELEASE_DIR, 'templates/cf-deployment.yml')).find { |op| op['path'].end_with?('/jobs') }.fetch('value')
+  operations = YAML.load_file(File.join(RELEASE_DIR, 'templates/cf-deployment.yml'))
+  jobs = operations.find { |operation| operation['path'].end_with?('/jobs') }.fetch('value')
   mariadb = jobs.find { |job| job['name'] == 'mariadb' }.fetch('properties')
 
   DATABASES = mariadb.fetch('seeded_databases')

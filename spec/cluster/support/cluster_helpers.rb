@@ -28,7 +28,8 @@ module ClusterSpec
   # the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own setup of the lab.
   def self.with_lab(context, name, rebuild_on_failure: true, **options)
     context.before(:context) do
-      ClusterSpec.require_default_manifest(options) if self.class.descendant_filtered_examples.any? { |it| it.metadata[:gate] }
+      has_gate_example = self.class.descendant_filtered_examples.any? { |it| it.metadata[:gate] }
+      ClusterSpec.require_default_manifest(options) if has_gate_example
       @lab = Lab.new(name)
       @lab.down
       @lab.up(**options)
@@ -56,7 +57,8 @@ module ClusterSpec
   # The gate tests what the release ships. Its labs may add jobs to the default manifest, but not take anything away.
   def self.require_default_manifest(options)
     removals = options.fetch(:ops) - Lab::OpsFiles.default('backup', 'backup-local', 'backup-binlogs', 'smoke-tests')
-    raise "examples tagged :gate need the default manifest, not #{removals} or nodes: #{options[:nodes].inspect}" if removals.any? || options[:nodes]
+    return if removals.empty? && !options[:nodes]
+    raise "examples tagged :gate need the default manifest, not #{removals} or nodes: #{options[:nodes].inspect}"
   end
 
   def wait(what, limit = 90, &block) = Lab.wait(what, limit, pause: 0.2, &block)
@@ -102,21 +104,29 @@ module ClusterSpec
     # Until a supervisor has seen Synced, it treats mariadbd as still starting and unable to handle SIGTERM.
     wait('the supervisors to report serving') { instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) } }
     # The epoch history is on disk once the member state names the current epoch.
-    wait('every member to persist its epoch') { instances.all? { |i| member_state(i).dig('data', 'epoch_id') && member_state(i).dig('join', 'pending').nil? } }
+    wait('every member to persist its epoch') do
+      instances.all? { |i| member_state(i).dig('data', 'epoch_id') && member_state(i).dig('join', 'pending').nil? }
+    end
   end
 
   # Adds each supervisor's status to the error, because a CI system may keep nothing but the failure message.
   def with_supervisor_status_on_timeout(instances)
     yield
   rescue Lab::Error => e
-    statuses = instances.map { |i| "#{i}: #{supervisor(i)&.values_at('phase', 'detail')&.join(': ') || 'no supervisor'}" }
+    statuses = instances.map do |i|
+      phase_and_detail = supervisor(i)&.values_at('phase', 'detail')&.join(': ')
+      "#{i}: #{phase_and_detail || 'no supervisor'}"
+    end
     raise e.exception([e.message, *statuses].join("\n"))
   end
 
   # A member persists a peer that became Synced after it only some seconds later. Until then different rules apply to the member.
   def wait_peers_known
     wait_healthy
-    wait('every member to persist all its peers') { lab.members.all? { |i| (lab.members - member_state(i).dig('peers', 'known_members').to_a.map { |it| it['name'] }).empty? } }
+    known_members = ->(i) { member_state(i).dig('peers', 'known_members').to_a.map { |peer| peer['name'] } }
+    wait('every member to persist all its peers') do
+      lab.members.all? { |i| (lab.members - known_members.call(i)).empty? }
+    end
   end
 
   # A first deploy can finish while the last joiner still runs mariadb-upgrade.
@@ -151,7 +161,8 @@ module ClusterSpec
   # up as a failed join instead.
   def failed_handshakes
     lab.vms.flat_map do |vm|
-      vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|v[13] alert|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
+      failure = 'handshake (fail|error)|certificate verify|v[13] alert|invalid peer certificate|SSL_(connect|accept)'
+      vm.exec('grep', '-rIiE', failure, '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
     end.reject { |line| reset_by_agent_restart?(line) }
   end
 
@@ -166,12 +177,14 @@ module ClusterSpec
 
   # The definitions of the certificate variables in deployment.yml.
   def self.certificate_variables
-    YAML.load_file(File.join(RELEASE_DIR, 'templates/deployment.yml'), aliases: true)['variables'].select { |it| it['type'] == 'certificate' }
+    manifest = YAML.load_file(File.join(RELEASE_DIR, 'templates/deployment.yml'), aliases: true)
+    manifest['variables'].select { |variable| variable['type'] == 'certificate' }
   end
 
   # Expects mysql/1 to present the certificates of the given manifest variables.
   def expect_certificates(variables, extra = [])
-    [%w[galera_agent_server 9200], %w[galera_replication 4567], ['mariadb_server', '3306 -starttls mysql'], *extra].each do |name, port|
+    ports = [%w[galera_agent_server 9200], %w[galera_replication 4567], ['mariadb_server', '3306 -starttls mysql']]
+    (ports + extra).each do |name, port|
       presented = lab.exec(0, 'sh', '-c', "openssl s_client -connect #{lab.address(1)}:#{port} </dev/null").out
       expect(presented).to include(variables[name]['certificate']), "port #{port} does not present #{name}"
     end
@@ -182,9 +195,13 @@ module ClusterSpec
 
   # Calls the agent's API, over TLS if the agent requires it, and returns [status, body].
   def http(instance, path, method: 'GET', body: nil, auth: true, from: instance, limit: 10)
-    command = ['curl', '--silent', '--show-error', '--max-time', (limit * Lab::TIMEOUT_FACTOR).to_s, '-X', method, '-w', '\n%{http_code}']
+    max_time = (limit * Lab::TIMEOUT_FACTOR).to_s
+    command = ['curl', '--silent', '--show-error', '--max-time', max_time, '-X', method, '-w', '\n%{http_code}']
     command += ['-u', credentials(from).join(':')] if auth
-    command += ['-H', 'Content-Type: application/json', '-d', body.is_a?(String) ? body : JSON.dump(REQUEST_DEFAULTS.fetch(path, {}).merge(body))] if body
+    if body
+      json = body.is_a?(String) ? body : JSON.dump(REQUEST_DEFAULTS.fetch(path, {}).merge(body))
+      command += ['-H', 'Content-Type: application/json', '-d', json]
+    end
     result = lab.exec(from, *command, *agent_url(instance, path, from), limit: limit + 5)
     *lines, status = result.out.lines
     [status.to_i, lines.join.chomp]
@@ -206,12 +223,18 @@ module ClusterSpec
 
   def ctl(instance, *args, **options) = lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', *args, **options)
   # Returns {} if the agent does not answer.
-  def observation(instance) = http(instance, '/v1/observation').then { |status, body| status == 200 ? JSON.parse(body) : {} }
+  def observation(instance)
+    status, body = http(instance, '/v1/observation')
+    status == 200 ? JSON.parse(body) : {}
+  end
 
   def monitoring(instance) = observation(instance).fetch('monitoring', {})
 
   # Returns each warning as "Code: message". Several warnings can have the same code.
-  def warnings = JSON.parse(ctl(0, 'status', '--json').out).dig('diagnosis', 'warnings').map { |w| w.values_at('code', 'message').join(': ') }
+  def warnings
+    diagnosis = JSON.parse(ctl(0, 'status', '--json').out)['diagnosis']
+    diagnosis['warnings'].map { |warning| warning.values_at('code', 'message').join(': ') }
+  end
 
   # Waits for a warning with this code whose message matches `pattern`, and returns the message.
   def wait_warning(code, pattern = //)
@@ -257,7 +280,8 @@ module ClusterSpec
     write(0, "before the view #{SecureRandom.hex(4)}")
     expect_nothing_lost
     lab.monit(instance, 'unmonitor', 'mariadb')
-    rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; UPDATE mysql.wsrep_cluster SET view_seqno = #{wsrep(instance, 'last_committed')} + #{by}")
+    move_view = "UPDATE mysql.wsrep_cluster SET view_seqno = #{wsrep(instance, 'last_committed')} + #{by}"
+    rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; #{move_view}")
     lab.kill(instance)
   end
 
@@ -406,7 +430,7 @@ module ClusterSpec
   end
 
   def epoch_history(instance) = member_state(instance)['epoch_history'].map { |epoch| [epoch['bootstrapped_member'], epoch['proof'][/\w+/]] }
-  def data_path(instance, *file) = File.join('/var/vcap/store/mariadb/data', *file)
+  def data_path(_instance, *file) = File.join('/var/vcap/store/mariadb/data', *file)
   def upgrade_info_file = data_path(nil, lab.series.name == '10.11' ? 'mysql_upgrade_info' : 'mariadb_upgrade_info')
   def remove_data_files(instance, *files) = lab.exec(instance, 'rm', '-rf', *files.map { |f| data_path(instance, f) })
 

@@ -31,7 +31,10 @@ module Failpoints
 
   # Like `with_program_held`, but mariadb-backup runs until it has begun to stream the file whose path contains `file`.
   def with_backup_stream_held(instances, file, &block)
-    filtered = ->(hold) { "[[ $* == *--backup* ]] && exec > >(#{['perl', '-e', STREAM_FILTER, file, hold].shelljoin}) && #{SHRINK_PIPE}" }
+    filtered = lambda do |hold|
+      filter = ['perl', '-e', STREAM_FILTER, file, hold].shelljoin
+      "[[ $* == *--backup* ]] && exec > >(#{filter}) && #{SHRINK_PIPE}"
+    end
     with_hold(instances, 'mariadb-backup', filtered, &block)
   end
 

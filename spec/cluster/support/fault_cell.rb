@@ -78,7 +78,8 @@ module FaultCell
     reset_backoffs
     wait('the status to be healthy', 180) { ctl(0, 'status').ok? }
     rows(0, <<~SQL)
-      #{Lab::LedgerWriter::CREATE_TABLE}; CREATE TABLE IF NOT EXISTS ledger.shared (id INT PRIMARY KEY) IGNORE SELECT 1 AS id;
+      #{Lab::LedgerWriter::CREATE_TABLE};
+      CREATE TABLE IF NOT EXISTS ledger.shared (id INT PRIMARY KEY) IGNORE SELECT 1 AS id;
       DROP TABLE IF EXISTS chaos.lists, chaos.mutex, chaos.numbers, ledger.wide
     SQL
     lab.members.each { |member| rows(member, 'FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY') }
@@ -109,7 +110,10 @@ module FaultCell
 
   # Polls the status until it names the cause.
   def wait_cause(pattern, on: observer)
-    @named = wait("the status to match #{pattern.inspect}", 120) { poll_status(on).then { |it| it if it.text.match?(pattern) } }
+    @named = wait("the status to match #{pattern.inspect}", 120) do
+      status = poll_status(on)
+      status if status.text.match?(pattern)
+    end
   rescue Lab::Error => e
     raise e.exception("#{e.message}; the last status was: #{@statuses.last.text}")
   end
@@ -150,7 +154,10 @@ module FaultCell
     end
     seconds = ->(value) { value ? format('%.1f s', value) : '-' }
     longest = lasting ? 'until repaired' : seconds.call(pauses.map { |pause| pause.end - pause.begin }.max)
-    RSpec.configuration.reporter.message("    | #{name} | pause #{longest} | cause named after #{seconds.call(@named && (@named.period.end - @fault_at))} | misled for #{seconds.call(misled.max)} |")
+    named_after = @named && (@named.period.end - @fault_at)
+    cells = [name, "pause #{longest}", "cause named after #{seconds.call(named_after)}",
+             "misled for #{seconds.call(misled.max)}"]
+    RSpec.configuration.reporter.message("    | #{cells.join(' | ')} |")
   end
 
   private
@@ -164,7 +171,8 @@ module FaultCell
 
   # An agent keeps its back-off in memory, and it would double from one cell to the next.
   def reset_backoffs
-    removed = lab.members.select { |member| log(member, Lab::LogTail::AGENT).split('agent.started').last.include?('stall.removed') }
+    log_since_start = ->(member) { log(member, Lab::LogTail::AGENT).split('agent.started').last }
+    removed = lab.members.select { |member| log_since_start.call(member).include?('stall.removed') }
     removed.each { |member| lab.exec(member, 'pkill', '-KILL', '-x', 'galera-agent') }
     wait('the agents to answer') { lab.members.all? { |member| writer_status(member).any? } }
   end

@@ -12,7 +12,8 @@ class GuidePage
   def blocks(heading = nil)
     all = text.to_enum(:scan, FENCE).map { Regexp.last_match }.each_with_index.map do |match, index|
       code = match[:code].gsub(/^#{match[:indent]}/, '')
-      Block.new(match[:language], code, match.pre_match.scan(/^## (.*)/).flatten.last, match.pre_match.split('```').last, index)
+      last_heading = match.pre_match.scan(/^## (.*)/).flatten.last
+      Block.new(match[:language], code, last_heading, match.pre_match.split('```').last, index)
     end
     heading ? all.select { |block| block.heading == heading } : all
   end

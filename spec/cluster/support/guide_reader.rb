@@ -32,7 +32,8 @@ class GuideReader
   def follow(path, heading = nil, samples:, placeholders: {})
     page = GuidePage.new(path)
     blocks = page.blocks(heading)
-    raise "#{path} does not have #{samples.size} samples" unless blocks.count { |block| block.language == 'text' } == samples.size
+    sample_count = blocks.count { |block| block.language == 'text' }
+    raise "#{path} does not have #{samples.size} samples" unless sample_count == samples.size
     @sessions, @outputs, @placeholders = [], [], placeholders
     [*blocks, nil].each_cons(2) do |block, following|
       next if block.language == 'text'
@@ -66,8 +67,12 @@ class GuideReader
   def run_block(block)
     case block.language
     when 'sh' then block.code.gsub(/\\\n */, '').lines(chomp: true).map { |line| run_line(line) }.join
-    when 'sql' then on_vm("#{@sessions.last == :sql ? @sql_client : raise('no SQL client is open')} --table", stdin: block.code)
-    when 'yaml' then File.write(local(block.intro[/Save .* as `(\S+)`:\s*\z/, 1] || raise("no file name for:\n#{block.code}")), block.code)
+    when 'sql'
+      raise 'no SQL client is open' unless @sessions.last == :sql
+      on_vm("#{@sql_client} --table", stdin: block.code)
+    when 'yaml'
+      name = block.intro[/Save .* as `(\S+)`:\s*\z/, 1] or raise "no file name for:\n#{block.code}"
+      File.write(local(name), block.code)
     else raise "cannot run a block of #{block.language}"
     end
   end
@@ -108,7 +113,8 @@ class GuideReader
   end
 
   def on_vm(line, stdin: '')
-    script = ["monit() { command #{Lab::BoshAgent::MONIT.shelljoin} \"$@\"; }", *@shell_setup, line.sub(/ -p(?= )/) { " -p#{password}" }]
+    define_monit = "monit() { command #{Lab::BoshAgent::MONIT.shelljoin} \"$@\"; }"
+    script = [define_monit, *@shell_setup, line.sub(/ -p(?= )/) { " -p#{password}" }]
     result = @lab.exec(@instance, 'bash', '-ec', "exec 2>&1\n#{script.join("\n")}", stdin: stdin, limit: 240)
     return result.out if result.ok? || (line == 'galera-ctl status' && UNHEALTHY_EXIT_CODES.cover?(result.status))
     raise "exit code #{result.status} on #{@instance} from: #{line}\n#{result}"

@@ -2,7 +2,10 @@
 
 # Needs three members. The SST script also runs for an IST, and Galera zeroes grastate.dat first.
 RSpec.shared_examples 'an interrupted IST' do
-  def sst_count = [0, 1].sum { |i| log(i, 'mariadb/mariadb.err.log').scan(/(?:Running: '|on DONOR side \()wsrep_sst_\w+ --role 'donor'(?!.*--bypass)/).size }
+  def sst_count
+    donation = /(?:Running: '|on DONOR side \()wsrep_sst_\w+ --role 'donor'(?!.*--bypass)/
+    [0, 1].sum { |i| log(i, 'mariadb/mariadb.err.log').scan(donation).size }
+  end
 
   def expect_no_sst
     lab.stop(2)

@@ -24,7 +24,10 @@ class MigrationGuide
   end
 
   # The properties that the guide sets, in the format of `Lab#up`.
-  def properties = YAML.safe_load(code(@text, 'yaml').first.sub('((app_password))', 'secret')).transform_keys { |name| "mariadb.#{name}" }
+  def properties
+    documented = YAML.safe_load(code(@text, 'yaml').first.sub('((app_password))', 'secret'))
+    documented.transform_keys { |name| "mariadb.#{name}" }
+  end
 
   private
 

@@ -17,10 +17,12 @@ class Prometheus
       port = static['targets'].first[/:\d+\z/]
       static['targets'] = instances.map { |instance| lab.address(instance) + port }
     end
-    credentials.merge('prometheus.yml' => config.to_yaml, 'alerts.yml' => File.read(File.join(TEMPLATES, 'alerts.yml'))).each do |name, text|
+    alerts = File.read(File.join(TEMPLATES, 'alerts.yml'))
+    credentials.merge('prometheus.yml' => config.to_yaml, 'alerts.yml' => alerts).each do |name, text|
       lab.exec(0, 'sh', '-c', "mkdir -p #{DIRECTORY} && cat > #{DIRECTORY}/#{name}", stdin: text)
     end
-    lab.exec(0, 'sh', '-c', 'prometheus --config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090 >log 2>&1 & echo $! >pid', chdir: DIRECTORY)
+    server = 'prometheus --config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090'
+    lab.exec(0, 'sh', '-c', "#{server} >log 2>&1 & echo $! >pid", chdir: DIRECTORY)
     yield new(lab)
   ensure
     lab.exec(0, 'sh', '-c', "kill -KILL $(cat #{DIRECTORY}/pid); rm -rf #{DIRECTORY}")
@@ -35,7 +37,10 @@ class Prometheus
   def empty_dashboard_panels
     variables = { '$deployment' => 'mariadb-galera', '$cluster' => 'galera', '$__rate_interval' => '1m' }
     panels = JSON.parse(File.read(File.join(TEMPLATES, 'grafana-dashboard.json')))['panels']
-    panels.select { |panel| panel.fetch('targets', []).map { |target| query(target['expr'].gsub(/\$\w+/, variables)) }.any?(&:empty?) }.map { |panel| panel['title'] }
+    without_data = panels.select do |panel|
+      panel.fetch('targets', []).map { |target| query(target['expr'].gsub(/\$\w+/, variables)) }.any?(&:empty?)
+    end
+    without_data.map { |panel| panel['title'] }
   end
 
   private

@@ -10,7 +10,10 @@ module WriterHelpers
 
   # Opens an application session, which is closed after the example.
   def connect(instance, port: 3306)
-    Lab::Connection.new(lab, lab.address(instance), user: 'client', password: 'secret', port: port, timeout: 30, connect_timeout: 30).tap { |it| (@sessions ||= []) << it }
+    options = { user: 'client', password: 'secret', port: port, timeout: 30, connect_timeout: 30 }
+    session = Lab::Connection.new(lab, lab.address(instance), **options)
+    (@sessions ||= []) << session
+    session
   end
 
   # Returns the member that serves a new client of the proxy, or nil.
@@ -24,7 +27,10 @@ module WriterHelpers
   end
 
   # Returns {} if the agent does not answer.
-  def writer_status(member) = http(member, '/v1/writer').then { |status, body| status == 200 ? JSON.parse(body)['status'] : {} }
+  def writer_status(member)
+    status, body = http(member, '/v1/writer')
+    status == 200 ? JSON.parse(body)['status'] : {}
+  end
 
   def open_members(members = lab.members) = members.select { |member| value(member, 'SELECT @@read_only') == '0' }
 

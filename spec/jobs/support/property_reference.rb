@@ -62,7 +62,8 @@ class PropertyReference
   # Returns nil if the example would only repeat the default or one of the listed values.
   def example(definition, form)
     return "`#{flow_yaml(definition['example'])}`" if definition.key?('example')
-    return if form[:expected].split(/, | or /).include?(form[:example]) || YAML.safe_load(form[:example]) == definition['default']
+    is_listed = form[:expected].split(/, | or /).include?(form[:example])
+    return if is_listed || YAML.safe_load(form[:example]) == definition['default']
     "`#{form[:example]}`"
   end
 

@@ -11,7 +11,7 @@ require_relative '../../../ci/lab.d/packages'
 # Renders job templates as the BOSH director does, with example links.
 module Rendering
   GOLDEN = File.join(RELEASE_DIR, 'spec', 'golden')
-  SPECIAL_CHARS = %q(it's "q" \\ `b` #{x} <%= y %> : - # & * ! | > %s ; -- /* ü 😀) + "\t\u2028"
+  SPECIAL_CHARS = %(it's "q" \\ `b` \#{x} <%= y %> : - # & * ! | > %s ; -- /* ü 😀\t\u2028)
 
   # Properties of pxc-release that the mariadb job declares only to reject them.
   REJECTED_PROPERTIES = %w[engine_config tls.galera].freeze
@@ -59,7 +59,8 @@ module Rendering
   def instance_spec_from(link, index) = link['instances'].fetch(index).slice('name', 'index', 'id', 'address', 'bootstrap')
 
   def render(name, file, properties: {}, links: self.links, index: 1, spec: nil)
-    links = links.merge('arbitrator' => arbitrator_link) if name == 'arbitrator' && links.any? && !links.key?('arbitrator')
+    needs_arbitrator = name == 'arbitrator' && links.any? && !links.key?('arbitrator')
+    links = links.merge('arbitrator' => arbitrator_link) if needs_arbitrator
     used = links.slice(*job(name).consumes)
     spec ||= name == 'proxy' && used['proxy'] ? instance_spec_from(used['proxy'], index) : instance_spec(index)
     job(name).render(file, properties: properties, links: used, spec: spec)
@@ -96,7 +97,8 @@ module Rendering
 
   # Returns the paths of all executables from the LAB_PROFILE build, or else from the most recent Cargo build.
   def self.programs
-    built = Dir[File.join(RELEASE_DIR, 'target', ENV.fetch('LAB_PROFILE', '{release,debug}'), 'mariadb-galera')].max_by { |f| File.mtime(f) }
+    builds = Dir[File.join(RELEASE_DIR, 'target', ENV.fetch('LAB_PROFILE', '{release,debug}'), 'mariadb-galera')]
+    built = builds.max_by { |file| File.mtime(file) }
     raise 'the executables are not built: run cargo build' unless built
     Lab::Packages.link_programs(File.dirname(built)) | [File.join(File.dirname(built), 'galera-backup')]
   end

@@ -25,7 +25,8 @@ module Bench
 
     def run
       user = { 'role' => 'schema', 'databases' => ['shop'], 'password' => 'secret' }
-      properties = { 'mariadb.seeded_databases' => %w[ledger shop], 'mariadb.seeded_users.app' => user, 'mariadb.max_connections' => 200 }
+      properties = { 'mariadb.seeded_databases' => %w[ledger shop], 'mariadb.seeded_users.app' => user,
+                     'mariadb.max_connections' => 200 }
       Cluster.deploy(@lab, 'lan', properties: properties) do |cluster|
         cluster.sql('CREATE TABLE shop.requests (id CHAR(36) PRIMARY KEY, slept INT)')
         cluster.with_client { |writer| with_pools { measure_events(cluster, writer) } }
@@ -40,9 +41,13 @@ module Bench
       results = { 'switchover' => measure(writer, 'switchover', @runs * SWITCHOVERS_PER_RUN, &switchover),
                   'rolling deploy' => measure(writer, 'rolling deploy', @runs, &deploy) }
       puts "#{CLIENTS_PER_POOL} busy connections per pool. An unknown commit is an error during COMMIT."
-      rows = [*pools.keys, 'all'].map { |pool| [pool, *results.values.map { |failures, pauses| rates(failures, pool, pauses.size) }] }
+      rows = [*pools.keys, 'all'].map do |pool|
+        [pool, *results.values.map { |failures, pauses| rates(failures, pool, pauses.size) }]
+      end
       rows << ['write pause in seconds, median (maximum)', *results.values.map { |_, pauses| Samples.new(pauses) }]
-      Bench.print_table(['Errors (unknown commits) per', *results.map { |event, (_, pauses)| "#{event}, #{pauses.size} runs" }], rows)
+      Bench.print_table(
+        ['Errors (unknown commits) per', *results.map { |event, (_, pauses)| "#{event}, #{pauses.size} runs" }], rows
+      )
     end
 
     # Returns the failures of all runs, and the longest write pause of each.
@@ -66,13 +71,16 @@ module Bench
     def pools
       operations = YAML.load_file(File.join(RELEASE_DIR, 'templates/cf-deployment.yml'))
       timeout = operations.find { |it| it['path'].include?('connection_validation_timeout') }&.fetch('value')
-      cloud_controller = { command: %w[ruby cloud_controller.rb], example: "VALIDATION_TIMEOUT = #{timeout || CLOUD_CONTROLLER_DEFAULT_TIMEOUT}" }
+      cloud_controller = { command: %w[ruby cloud_controller.rb],
+                           example: "VALIDATION_TIMEOUT = #{timeout || CLOUD_CONTROLLER_DEFAULT_TIMEOUT}" }
       documented = DriverClient::COMMANDS.keys.select { |language| DriverClient.example(language) }
       documented.to_h { |language| [language, {}] }.merge('cloud-controller' => cloud_controller)
     end
 
     def with_pools
-      clients = pools.flat_map { |name, options| Array.new(CLIENTS_PER_POOL) { DriverClient.new(@lab, name, **options) } }
+      clients = pools.flat_map do |name, options|
+        Array.new(CLIENTS_PER_POOL) { DriverClient.new(@lab, name, **options) }
+      end
       clients.each do |client|
         answer = client.run_transaction(TRANSACTION)
         raise Lab::Error, "#{client.language}: #{answer}" unless answer == 'ok'
@@ -97,7 +105,9 @@ module Bench
       original = File.read(hosts)
       event = Thread.new(&)
       until event.join(2)
-        healthy = @lab.instances_with_job('proxy').select { |proxy| @lab.exec(proxy, '/var/vcap/jobs/proxy/bin/dns/healthy').ok? }
+        healthy = @lab.instances_with_job('proxy').select do |proxy|
+          @lab.exec(proxy, '/var/vcap/jobs/proxy/bin/dns/healthy').ok?
+        end
         File.write(hosts, original + healthy.map { |proxy| "#{@lab.address(proxy)} #{DriverClient::HOST}\n" }.join)
       end
     ensure

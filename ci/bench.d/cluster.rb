@@ -5,7 +5,8 @@ require_relative '../lab.d/log_tail'
 require_relative 'samples'
 
 module Bench
-  # A cluster from the default manifest (TLS, DNS names, two proxies), in one of the configurations that the benchmarks compare.
+  # A cluster from the default manifest (TLS, DNS names, two proxies), in one of the configurations that the benchmarks
+  # compare.
   class Cluster
     # The network profile of each column. The baseline has Galera's default timers and no immediate eviction.
     PROFILES = { 'baseline' => 'wan', 'lan' => 'lan', 'fast' => 'fast' }.freeze
@@ -19,7 +20,8 @@ module Bench
       lab.down
       user = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => CREDENTIALS[:password] }
       lab.up(nodes: members, ops: ops, **vm,
-             properties: { 'mariadb.network_profile' => PROFILES.fetch(column), 'mariadb.seeded_databases' => ['ledger'],
+             properties: { 'mariadb.network_profile' => PROFILES.fetch(column),
+                           'mariadb.seeded_databases' => ['ledger'],
                            "mariadb.seeded_users.#{CREDENTIALS[:user]}" => user, **properties })
       cluster = new(lab, column)
       cluster.wait_until_settled
@@ -57,12 +59,15 @@ module Bench
 
     # Rendering templates in this process would hold Ruby's global lock and stall the client. `arguments` is Ruby code.
     def deploy_in_child(arguments)
-      Lab.run!('ruby', '-r', File.expand_path('../lab.d/lab', __dir__), '-e', "lab = Lab.new(ARGV[0]); lab.deploy(#{arguments})", lab.name)
+      Lab.run!('ruby', '-r', File.expand_path('../lab.d/lab', __dir__), '-e',
+               "lab = Lab.new(ARGV[0]); lab.deploy(#{arguments})", lab.name)
     end
 
     # Kills mariadbd. The baseline kills the supervisor first, so that the supervisor cannot request an eviction.
     def crash(member)
-      pids = [*('galera-start' if @column == 'baseline'), 'mariadbd'].flat_map { |program| lab.vm(member).processes(program) }
+      pids = [*('galera-start' if @column == 'baseline'), 'mariadbd'].flat_map do |program|
+        lab.vm(member).processes(program)
+      end
       Process.kill('KILL', *pids.map(&:to_i))
       Lab.wait("mariadbd on #{member} to exit", 30) { (lab.vm(member).processes('mariadbd') & pids).empty? }
     end
@@ -71,7 +76,9 @@ module Bench
     def wait_until_settled(group = members)
       expected = { 'wsrep_cluster_status' => 'Primary', 'wsrep_cluster_size' => group.size.to_s,
                    'wsrep_local_state_comment' => 'Synced', 'wsrep_evs_evict_list' => '' }
-      Lab.wait("#{group.join(', ')} to report #{expected}", 180, pause: 0.2) { group.all? { |member| status(member, expected.keys) == expected } }
+      Lab.wait("#{group.join(', ')} to report #{expected}", 180, pause: 0.2) do
+        group.all? { |member| status(member, expected.keys) == expected }
+      end
     end
 
     def verify_ledger(ledger)
@@ -86,7 +93,8 @@ module Bench
     private
 
     def status(member, names)
-      lab.persistent_client(member).query("SHOW GLOBAL STATUS WHERE Variable_name IN ('#{names.join("', '")}')").to_h { |row| row.split("\t", 2) }
+      lab.persistent_client(member).query("SHOW GLOBAL STATUS WHERE Variable_name IN ('#{names.join("', '")}')")
+        .to_h { |row| row.split("\t", 2) }
     end
   end
 end

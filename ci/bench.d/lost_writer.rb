@@ -28,6 +28,7 @@ module Bench
       cluster.sql('CREATE TABLE ledger.locked (id SERIAL PRIMARY KEY)')
       FAULTS.keys.map do |fault|
         next '' if fault == :minority && cluster.members.size < 5
+
         margins, pauses = Array.new(@runs) { measure(cluster, fault) }.transpose
         format('%.2f (%.1f)', margins.min, Samples.new(pauses).median).tap { |cell| puts "  #{fault}: #{cell}" }
       end
@@ -38,7 +39,9 @@ module Bench
       writer = find_writer(cluster)
       minority = [writer, *((cluster.members - [writer]).last if fault == :minority)]
       majority = cluster.members - minority
-      sessions = cluster.members.to_h { |member| [member, Lab::Connection.new(@lab, @lab.address(member), **Cluster::CREDENTIALS, timeout: 30)] }
+      sessions = cluster.members.to_h do |member|
+        [member, Lab::Connection.new(@lab, @lab.address(member), **Cluster::CREDENTIALS, timeout: 30)]
+      end
       lock = block_applier(cluster, writer, majority.first) if fault == :blocked
       reader = Thread.new { time_of_last_answer(sessions.fetch(writer)) }
       partition(minority, majority, fault)
@@ -54,7 +57,9 @@ module Bench
       cluster.wait_until_settled
       # A standby that has just rejoined is not a candidate yet.
       sleep 3
-      Lab.wait('a writer', 60) { cluster.members.find { |member| cluster.sql('SELECT @@read_only', on: member) == "0\n" } }
+      Lab.wait('a writer', 60) do
+        cluster.members.find { |member| cluster.sql('SELECT @@read_only', on: member) == "0\n" }
+      end
     end
 
     def block_applier(cluster, writer, standby)
@@ -67,7 +72,9 @@ module Bench
     def partition(minority, majority, fault)
       links = minority.product(majority)
       links.map!(&:reverse) if fault == :incoming
-      links.map { |link| Thread.new { @lab.cut_link(*link, one_way: %i[outgoing incoming].include?(fault)) } }.each(&:join)
+      links.map do |link|
+        Thread.new { @lab.cut_link(*link, one_way: %i[outgoing incoming].include?(fault)) }
+      end.each(&:join)
     end
 
     def time_of_last_answer(session)
@@ -83,7 +90,9 @@ module Bench
     end
 
     def time_of_first_commit(sessions)
-      Lab.wait('the next writer to commit', 60, pause: POLL_INTERVAL) { sessions.any? { |session| try_insert(session) } }
+      Lab.wait('the next writer to commit', 60, pause: POLL_INTERVAL) do
+        sessions.any? { |session| try_insert(session) }
+      end
       Bench.now
     end
 

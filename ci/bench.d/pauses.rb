@@ -4,15 +4,19 @@ require_relative '../lab.d/stalls'
 require_relative 'sysbench'
 
 module Bench
-  # Measures the longest gap between a proxy client's acknowledged writes during an event, including the member's return.
+  # Measures the longest gap between a proxy client's acknowledged writes during an event, including the member's
+  # return.
   class Pauses
     EVENTS = { 'restart' => 'Rolling restart of all members',
                'crash-other' => 'Crash of a non-writer', 'crash-writer' => 'Crash of the writer',
                'power-other' => 'Power loss of a non-writer', 'power-writer' => 'Power loss of the writer',
                'replace' => 'Replacement of a non-writer, with an SST' }.freeze
-    STALLS = { 'table-lock' => 'Table lock on a standby', 'read-lock' => 'Global read lock on the writer', 'import' => 'Import deadlock on the writer',
-               'appliers' => 'Applier deadlock on a standby', 'hung-disk' => 'Hung disk on the writer', 'full-disk' => 'Full disk on a standby',
-               'rollback' => 'Crash of a standby in a large transaction', 'mtu' => 'A standby drops large packets' }.freeze
+    STALLS = { 'table-lock' => 'Table lock on a standby', 'read-lock' => 'Global read lock on the writer',
+               'import' => 'Import deadlock on the writer',
+               'appliers' => 'Applier deadlock on a standby', 'hung-disk' => 'Hung disk on the writer',
+               'full-disk' => 'Full disk on a standby',
+               'rollback' => 'Crash of a standby in a large transaction',
+               'mtu' => 'A standby drops large packets' }.freeze
     # The events that depend on the suspect timeout. By default, the fast profile runs only these.
     POWER_EVENTS = %w[power-other power-writer].freeze
     # Seconds that a measurement continues after all members are Synced, to include the proxy's reaction.
@@ -28,7 +32,8 @@ module Bench
       puts "Longest write pause in seconds, #{@members} members, #{workload}: median (maximum) of #{@runs} runs"
       results = @columns.to_h { |column| [column, measure_column(column)] }
       rows = EVENTS.merge(STALLS).slice(*results.values.flat_map(&:keys)).map do |event, title|
-        [title, *@columns.map { |column| format_cell(event, results[column][event], baseline_for(results, column, event)) }]
+        [title,
+         *@columns.map { |column| format_cell(event, results[column][event], baseline_for(results, column, event)) }]
       end
       Bench.print_table(['Event', *@columns], rows)
     end
@@ -38,6 +43,7 @@ module Bench
     # A stall is compared with the loss of a VM, because Galera alone would never end it.
     def baseline_for(results, column, event)
       return results.dig(column, 'power-other') if STALLS.key?(event)
+
       results.dig('baseline', event) unless column == 'baseline'
     end
 
@@ -46,12 +52,16 @@ module Bench
       events = @events || (column == 'fast' ? POWER_EVENTS : EVENTS.keys)
       Cluster.deploy(@lab, column, members: @members) do |cluster|
         cluster.with_client do |client|
-          with_load(cluster) { events.to_h { |event| [event, measure_event(cluster, client, event, "#{column} #{event}")] } }
+          with_load(cluster) do
+            events.to_h { |event| [event, measure_event(cluster, client, event, "#{column} #{event}")] }
+          end
         end
       end
     end
 
-    def with_load(cluster, &block) = @sysbench_rate ? Sysbench.new(cluster).prepare.with_load(@sysbench_rate, &block) : yield
+    def with_load(cluster, &block)
+      @sysbench_rate ? Sysbench.new(cluster).prepare.with_load(@sysbench_rate, &block) : yield
+    end
 
     def measure_event(cluster, client, event, label)
       runs = Array.new(@runs) do |index|
@@ -94,7 +104,8 @@ module Bench
       when 'hung-disk' then stalls.hung_disk(writer, &without[writer])
       when 'full-disk' then stalls.full_disk(other, &without[other])
       when 'mtu' then stalls.small_mtu(other, writer, &without[other])
-      when 'rollback' then stalls.crash_rollback(other) { |write| cluster.wait_until_settled && cluster.sql(write, on: writer) }
+      when 'rollback'
+        stalls.crash_rollback(other) { |write| cluster.wait_until_settled && cluster.sql(write, on: writer) }
       end
     end
 
@@ -108,9 +119,12 @@ module Bench
 
     def format_cell(event, runs, baseline = nil)
       return '' unless runs
+
       parts = [gaps(runs).to_s]
       parts << format('ratio %.2f', gaps(runs).median / gaps(baseline).median) if baseline
-      parts << "switchovers: #{runs.map { |stats| stats.members.size - 1 }.minmax.uniq.join(' to ')}" if event == 'restart'
+      if event == 'restart'
+        parts << "switchovers: #{runs.map { |stats| stats.members.size - 1 }.minmax.uniq.join(' to ')}"
+      end
       parts.join(', ')
     end
 

@@ -7,7 +7,8 @@ module Bench
   class ReadPauses
     ALTER_SECONDS = 10
     # For each client, its session's wsrep_sync_wait and its statement.
-    CLIENTS = { 'Reads' => [0, 'SELECT COUNT(*) FROM ledger.entries'], 'Strict reads' => [7, 'SELECT COUNT(*) FROM ledger.entries'],
+    CLIENTS = { 'Reads' => [0, 'SELECT COUNT(*) FROM ledger.entries'],
+                'Strict reads' => [7, 'SELECT COUNT(*) FROM ledger.entries'],
                 'Writes' => [0, 'INSERT INTO ledger.entries VALUES (UUID())'] }.freeze
 
     def initialize(lab, runs: 3, **) = (@lab, @runs = lab, runs)
@@ -32,7 +33,9 @@ module Bench
 
     def measure
       is_done = false
-      clients = CLIENTS.values.map { |sync_wait, statement| Thread.new { longest_gap(sync_wait, statement) { is_done } } }
+      clients = CLIENTS.values.map do |sync_wait, statement|
+        Thread.new { longest_gap(sync_wait, statement) { is_done } }
+      end
       sleep 1
       yield
       is_done = true
@@ -55,7 +58,9 @@ module Bench
 
     # Fills a table with as many rows as a copy computes in ALTER_SECONDS.
     def size_table(cluster, writer)
-      fill = ->(rows) { cluster.sql("REPLACE INTO ledger.slow (id, n) SELECT seq, 4000000 FROM ledger.seq_1_to_#{rows}", on: writer) }
+      fill = lambda do |rows|
+        cluster.sql("REPLACE INTO ledger.slow (id, n) SELECT seq, 4000000 FROM ledger.seq_1_to_#{rows}", on: writer)
+      end
       cluster.sql('CREATE TABLE ledger.slow (id INT PRIMARY KEY, n INT)', on: writer)
       fill.call(100)
       fill.call((100 * ALTER_SECONDS / alter(cluster, writer)).ceil)

@@ -57,7 +57,9 @@ module Bench
         cluster.with_client do |client|
           @runs.times do
             dirty_every_page(cluster, client.served_by)
-            measure('Two crash, the survivor has a busy 1 GiB buffer pool', cluster, client) { crash_standbys(cluster, client) }
+            measure('Two crash, the survivor has a busy 1 GiB buffer pool', cluster, client) do
+              crash_standbys(cluster, client)
+            end
           end
         end
       end
@@ -67,14 +69,18 @@ module Bench
     def load_data(cluster)
       cluster.sql('CREATE TABLE ledger.sbtest1 (id INT PRIMARY KEY, k INT, c VARCHAR(120), pad VARBINARY(900))')
       (1..ROWS).step(50_000) do |first|
-        source = "SELECT seq, 0, HEX(RANDOM_BYTES(60)), HEX(RANDOM_BYTES(425)) FROM ledger.seq_#{first}_to_#{first + 49_999}"
+        source =
+          "SELECT seq, 0, HEX(RANDOM_BYTES(60)), HEX(RANDOM_BYTES(425)) FROM ledger.seq_#{first}_to_#{first + 49_999}"
         cluster.sql("SET SESSION wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO ledger.sbtest1 #{source}")
       end
     end
 
     def dirty_every_page(cluster, writer)
       (1..ROWS).step(75_000) do |first|
-        cluster.sql("UPDATE ledger.sbtest1 SET k = k + 1 WHERE id BETWEEN #{first} AND #{first + 74_999} AND id % 15 = 0", on: writer)
+        cluster.sql(
+          "UPDATE ledger.sbtest1 SET k = k + 1 WHERE id BETWEEN #{first} AND #{first + 74_999} AND id % 15 = 0",
+          on: writer
+        )
       end
       dirty = cluster.sql("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_bytes_dirty'", on: writer).split.last.to_i
       puts "  #{dirty >> 20} MiB of the writer's buffer pool are dirty"

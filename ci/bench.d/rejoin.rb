@@ -34,7 +34,9 @@ module Bench
 
     def measure_column(column)
       runs = Cluster.deploy(@lab, column) do |cluster|
-        cluster.with_client { |client| Array.new(@runs) { measure_rejoin((cluster.members - [client.served_by]).last, column) } }
+        cluster.with_client do |client|
+          Array.new(@runs) { measure_rejoin((cluster.members - [client.served_by]).last, column) }
+        end
       end
       runs.transpose.map { |seconds| Samples.new(seconds) }
     end
@@ -46,7 +48,8 @@ module Bench
       watcher = Thread.new { time_log_lines(logs) }
       started, pre_start_ended, post_start_ended = time_hooks(member)
       durations = [started, pre_start_ended, *watcher.value, post_start_ended].each_cons(2).map { |from, to| to - from }
-      puts "    #{column}: #{durations.map { |seconds| format('%.2f', seconds) }.join(' + ')} = #{format('%.2f', durations.sum)}"
+      puts "    #{column}: " \
+           "#{durations.map { |seconds| format('%.2f', seconds) }.join(' + ')} = #{format('%.2f', durations.sum)}"
       [*durations, durations.sum]
     end
 

@@ -13,7 +13,9 @@ module Bench
   # Prints a Markdown table.
   def self.print_table(header, rows)
     widths = [header, *rows].transpose.map { |column| column.map { |cell| cell.to_s.size }.max }
-    lines = [header, widths.map { |width| '-' * width }, *rows].map { |row| "| #{row.zip(widths).map { |cell, width| cell.to_s.ljust(width) }.join(' | ')} |" }
+    lines = [header, widths.map { |width| '-' * width }, *rows].map do |row|
+      "| #{row.zip(widths).map { |cell, width| cell.to_s.ljust(width) }.join(' | ')} |"
+    end
     puts '', lines, ''
   end
 

@@ -27,7 +27,9 @@ module Bench
         end
       end
     ensure
-      Bench.print_table(['Operation', 'Seconds', 'Ratio to the copy', 'Longest write pause, s', 'Largest release process, MiB', 'Largest MariaDB process, MiB'], @results)
+      Bench.print_table(['Operation', 'Seconds', 'Ratio to the copy', 'Longest write pause, s',
+                         'Largest release process, MiB', 'Largest MariaDB process, MiB'],
+                        @results)
     end
 
     private
@@ -45,7 +47,8 @@ module Bench
     def load_data
       @cluster.sql('CREATE TABLE ledger.sbtest1 (id INT PRIMARY KEY, c VARCHAR(120), pad VARBINARY(900))')
       (1..rows).step(50_000) do |first|
-        source = "SELECT seq, HEX(RANDOM_BYTES(60)), HEX(RANDOM_BYTES(425)) FROM ledger.seq_#{first}_to_#{[first + 49_999, rows].min}"
+        source = 'SELECT seq, HEX(RANDOM_BYTES(60)), HEX(RANDOM_BYTES(425)) ' \
+                 "FROM ledger.seq_#{first}_to_#{[first + 49_999, rows].min}"
         @cluster.sql("SET SESSION wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO ledger.sbtest1 #{source}")
       end
     end
@@ -58,6 +61,7 @@ module Bench
       before = table_files.call
       measure('Rolling deploy that recreates the VMs', client) { @cluster.deploy_in_child('recreate: true') }
       raise Lab::Error, 'the rolling deploy needed an SST' unless table_files.call == before
+
       joiner = standbys(client).last
       @lab.stop(joiner)
       shell(joiner, 'rm -r /var/vcap/store/mariadb')
@@ -67,22 +71,35 @@ module Bench
 
     # tar exits with 1 because the table changes while it is read.
     def copy_data(source, target)
-      receiver = Thread.new { shell(target, "mkdir #{DATA}.copy; cd #{DATA}.copy; socat -u TCP-LISTEN:4445,reuseaddr - | tar x; sync -f .") }
-      shell(source, "{ tar c -C #{DATA} ledger || [ $? = 1 ]; } | socat -u - TCP:#{@lab.address(target)}:4445,retry=50,interval=0.1")
+      receiver = Thread.new do
+        shell(target, "mkdir #{DATA}.copy; cd #{DATA}.copy; socat -u TCP-LISTEN:4445,reuseaddr - | tar x; sync -f .")
+      end
+      shell(
+        source,
+        "{ tar c -C #{DATA} ledger || [ $? = 1 ]; } | socat -u - TCP:#{@lab.address(target)}:4445,retry=50,interval=0.1"
+      )
       receiver.join
     end
 
     def measure_backup_operations
       enable_backups
       ledger = []
-      client = Lab::LedgerWriter.new(@lab, @lab.instances_with_job('proxy'), ledger: ledger, **Cluster::CREDENTIALS).start
+      client = Lab::LedgerWriter
+        .new(@lab, @lab.instances_with_job('proxy'), ledger: ledger, **Cluster::CREDENTIALS).start
       member, name = standbys(client).last, nil
       measure('Backup', client) { name = shell(member, 'galera-ctl backup take')[/Taken: ([^,]+)/, 1] }
-      measure('Verification', client) { puts shell(member, "galera-ctl backup verify #{name}").lines.grep(/^(Verified|Applied)/) }
-      expected, restore = ledger.dup, "galera-ctl backup restore #{name} --to-time '#{(Time.now.utc + 1).strftime('%F %T')}'"
-      plan = Lab.wait('the binlogs to be archived', 120, pause: 5) { @lab.exec(member, 'sh', '-c', restore).then { |result| result.out if result.ok? } }
+      measure('Verification', client) do
+        puts shell(member, "galera-ctl backup verify #{name}").lines.grep(/^(Verified|Applied)/)
+      end
+      expected, restore = ledger.dup,
+                          "galera-ctl backup restore #{name} --to-time '#{(Time.now.utc + 1).strftime('%F %T')}'"
+      plan = Lab.wait('the binlogs to be archived', 120, pause: 5) do
+        @lab.exec(member, 'sh', '-c', restore).then { |result| result.out if result.ok? }
+      end
       puts plan[/^ +Binlogs.*/], plan[/^ +First  .*?(?=^ +Then)/m]
-      measure('Point-in-time restore, until all are Synced', client) { shell(member, "#{restore} --stop-the-cluster --confirm-data-loss galera") }
+      measure('Point-in-time restore, until all are Synced', client) do
+        shell(member, "#{restore} --stop-the-cluster --confirm-data-loss galera")
+      end
       @cluster.verify_ledger(expected)
     ensure
       client&.stop
@@ -90,18 +107,25 @@ module Bench
 
     def enable_backups
       identity = Lab.run!('age-keygen')[/^AGE-SECRET-KEY.*/]
-      properties = { 'directory' => '/var/vcap/share/backups', 'mounted_at' => '/var/vcap/share', 'schedule' => '', 'verify_schedule' => '',
-                     'encryption' => { 'recipients' => [Lab.run!('age-keygen', '-y', stdin_data: identity)], 'identity' => identity } }
-      @lab.deploy(ops: Lab::OpsFiles.named('backup', 'backup-binlogs'), properties: @lab.properties.merge(properties.transform_keys { |name| "backup.#{name}" }))
+      properties = { 'directory' => '/var/vcap/share/backups', 'mounted_at' => '/var/vcap/share', 'schedule' => '',
+                     'verify_schedule' => '',
+                     'encryption' => { 'recipients' => [Lab.run!('age-keygen', '-y', stdin_data: identity)],
+                                       'identity' => identity } }
+      @lab.deploy(ops: Lab::OpsFiles.named('backup', 'backup-binlogs'),
+                  properties: @lab.properties.merge(properties.transform_keys { |name| "backup.#{name}" }))
       Lab.wait("the job's own first backup", limit, pause: 2) do
-        Dir[File.join(@lab.dir, 'share/backups/*/logs/*/*')].any? && @lab.members.all? { |member| @lab.vm(member).processes('mariadb-backup').empty? }
+        Dir[File.join(@lab.dir, 'share/backups/*/logs/*/*')].any? &&
+          @lab.members.all? { |member| @lab.vm(member).processes('mariadb-backup').empty? }
       end
     end
 
     def measure(operation, client)
       # The VMs share the host's page cache, which is larger than all their data.
       Lab.run!('sync', '-f', @lab.dir)
-      Dir[File.join(@lab.dir, '{vm/*/vcap/store/mariadb/data/ledger/*.ibd,share/backups/*/full/*/data.*.age}')].each { |file| File.open(file) { |io| io.advise(:dontneed) } }
+      Dir[File.join(@lab.dir, '{vm/*/vcap/store/mariadb/data/ledger/*.ibd,share/backups/*/full/*/data.*.age}')]
+        .each do |file|
+        File.open(file) { |io| io.advise(:dontneed) }
+      end
       memory, started = MemorySampler.new(@lab), Bench.now
       stats = memory.sample_during do
         client.measure(operation) do
@@ -111,7 +135,8 @@ module Bench
       end
       seconds = Bench.now - started
       @copy_seconds ||= seconds
-      @results << [operation, seconds.round, (seconds / @copy_seconds).round(1), stats.longest_gap.round(1), memory.peak_mib(/galera-|-galera/), memory.peak_mib(/\Amariadb(d|-backup)/)]
+      @results << [operation, seconds.round, (seconds / @copy_seconds).round(1), stats.longest_gap.round(1),
+                   memory.peak_mib(/galera-|-galera/), memory.peak_mib(/\Amariadb(d|-backup)/)]
       puts "  #{@results.last.join(' | ')}"
     end
   end

@@ -21,20 +21,27 @@ module Bench
     private
 
     def compare_read_modes(cluster)
-      puts "Transactions/s through the proxy with #{Sysbench::THREADS} threads: median (maximum) of #{@runs} runs of #{@seconds} s"
+      puts "Transactions/s through the proxy with #{Sysbench::THREADS} threads: " \
+           "median (maximum) of #{@runs} runs of #{@seconds} s"
       sysbench = Sysbench.new(cluster).prepare
       rows = WORKLOADS.map do |workload|
         measure = -> { sysbench.measure_throughput(Cluster::PROXY, @seconds, workload: workload) }
-        rates = Array.new(@runs) { [as_plain_galera(cluster, &measure), measure.call, with_strict_reads(cluster, &measure)] }
+        rates = Array.new(@runs) do
+          [as_plain_galera(cluster, &measure), measure.call, with_strict_reads(cluster, &measure)]
+        end
         plain, default, strict = rates.transpose.map { |samples| Samples.new(samples) }
         [workload, plain, default, strict, *[default, strict].map { |it| format('%.2f', it.median / plain.median) }]
       end
-      Bench.print_table(['Workload', 'Plain Galera', 'Default', 'strict_reads', 'Default / plain', 'Strict / plain'], rows)
+      Bench.print_table(['Workload', 'Plain Galera', 'Default', 'strict_reads', 'Default / plain', 'Strict / plain'],
+                        rows)
     end
 
-    # Suspends the release's programs on the members, and uses MariaDB's default for reads. The proxies keep their writer.
+    # Suspends the release's programs on the members, and uses MariaDB's default for reads. The proxies keep their
+    # writer.
     def as_plain_galera(cluster, &block)
-      signal = ->(name) { cluster.members.each { |member| @lab.exec(member, 'pkill', "-#{name}", '-x', 'galera-(agent|start|watchdog)') } }
+      signal = lambda do |name|
+        cluster.members.each { |member| @lab.exec(member, 'pkill', "-#{name}", '-x', 'galera-(agent|start|watchdog)') }
+      end
       signal.call('STOP')
       with_sync_wait(cluster, 0, &block)
     ensure
@@ -54,16 +61,22 @@ module Bench
 
     def compare_switchovers(client)
       puts "Longest write pause in a switchover, in seconds: median (maximum) of #{@runs} runs"
-      few, many = Array.new(@runs) { [0, SESSIONS].map { |count| measure_switchover(client, count) } }.transpose.map { |gaps| Samples.new(gaps) }
-      Bench.print_table(['One session', "#{SESSIONS} more", 'Ratio'], [[few, many, format('%.2f', many.median / few.median)]])
+      few, many = Array
+        .new(@runs) { [0, SESSIONS].map { |count| measure_switchover(client, count) } }.transpose
+        .map { |gaps| Samples.new(gaps) }
+      Bench.print_table(['One session', "#{SESSIONS} more", 'Ratio'],
+                        [[few, many, format('%.2f', many.median / few.median)]])
     end
 
     def measure_switchover(client, count)
       proxies = @lab.instances_with_job('proxy').map { |proxy| @lab.address(proxy) }
-      sessions = Array.new(count) { |n| Lab::Connection.new(@lab, proxies[n % proxies.size], **Cluster::CREDENTIALS, timeout: 30) }
+      sessions = Array.new(count) do |n|
+        Lab::Connection.new(@lab, proxies[n % proxies.size], **Cluster::CREDENTIALS, timeout: 30)
+      end
       client.measure("switchover with #{count} idle sessions") do
         result = @lab.exec(client.served_by, 'galera-ctl', 'switchover')
         raise Lab::Error, result.to_s unless result.ok?
+
         client.wait_for_writes
       end.longest_gap
     ensure

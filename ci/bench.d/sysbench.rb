@@ -42,15 +42,18 @@ module Bench
     def write_tls_files
       FileUtils.mkdir_p(@tls_dir)
       client = @lab.variable('galera_agent_client')
-      { 'cacert.pem' => 'ca', 'client-cert.pem' => 'certificate', 'client-key.pem' => 'private_key' }.each do |file, part|
+      { 'cacert.pem' => 'ca', 'client-cert.pem' => 'certificate', 'client-key.pem' => 'private_key' }
+        .each do |file, part|
         File.write(File.join(@tls_dir, file), client.fetch(part), perm: 0o600)
       end
     end
 
     def run_until_disconnected(rate)
-      IO.popen([*command(Cluster::PROXY), '--time=0', "--rate=#{rate}", '--report-interval=1', 'run'], err: %i[child out]) do |output|
+      IO.popen([*command(Cluster::PROXY), '--time=0', "--rate=#{rate}", '--report-interval=1', 'run'],
+               err: %i[child out]) do |output|
         output.each_line do |line|
           break if @stopping || line.start_with?('FATAL')
+
           @transactions += line[/ tps: (\S+)/, 1].to_f
         end
         Process.kill('KILL', output.pid)

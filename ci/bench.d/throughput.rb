@@ -10,12 +10,15 @@ module Bench
     def initialize(lab, runs: 3, seconds: 10, **) = (@lab, @runs, @seconds = lab, runs, seconds)
 
     def run
-      puts "oltp_read_write with #{Sysbench::THREADS} threads, transactions/s: median (maximum) of #{@runs} runs of #{@seconds} s"
+      puts "oltp_read_write with #{Sysbench::THREADS} threads, transactions/s: " \
+           "median (maximum) of #{@runs} runs of #{@seconds} s"
       Cluster.deploy(@lab, 'lan') do |cluster|
         writer = cluster.with_client(&:served_by)
         sysbench = Sysbench.new(cluster).prepare
         sysbench.measure_throughput(writer, WARM_UP_SECONDS)
-        direct, proxied = Array.new(@runs) { measure_pair(sysbench, writer) }.transpose.map { |rates| Samples.new(rates) }
+        direct, proxied = Array
+          .new(@runs) { measure_pair(sysbench, writer) }.transpose
+          .map { |rates| Samples.new(rates) }
         Bench.print_table(%w[Direct Proxy Ratio], [[direct, proxied, format('%.2f', proxied.median / direct.median)]])
       end
     end

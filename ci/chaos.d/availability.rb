@@ -28,7 +28,9 @@ module Chaos
     def downtime = @outages.sum(&:seconds).round(1)
 
     def failures
-      @outages.reject(&:sole_member).map { |outage| "no member was in a primary component for #{outage.seconds} s from #{outage.from.utc.strftime('%T')}" }
+      @outages.reject(&:sole_member).map do |outage|
+        "no member was in a primary component for #{outage.seconds} s from #{outage.from.utc.strftime('%T')}"
+      end
     end
 
     private
@@ -39,7 +41,9 @@ module Chaos
         current&.to = Time.now
       elsif !current
         @outages << Outage.new(Time.now, nil, sole_member_restarts?)
-        @log.call(@outages.last.sole_member ? 'the only remaining member restarts' : 'no member is in a primary component')
+        @log.call(
+          @outages.last.sole_member ? 'the only remaining member restarts' : 'no member is in a primary component'
+        )
       end
       sleep INTERVAL
     end
@@ -55,6 +59,7 @@ module Chaos
     def sole_member_restarts?
       member, *others = @invariants.deployed
       return false if member.nil? || others.any?
+
       log = @lab.vm(member).vcap('sys', 'log', 'mariadb', 'drain.log')
       File.exist?(log) && File.read(log).scan(/may leave: .*/).last.to_s.include?(SOLE_MEMBER)
     end

@@ -10,7 +10,8 @@ module Chaos
 
     # Starts an S3 store and returns properties that take backups often enough for faults to hit them.
     def self.properties(lab)
-      { 'backup.s3' => Lab::ObjectStore.new(lab).start.properties, 'backup.interval' => '1s', 'backup.schedule' => '* * * * *',
+      { 'backup.s3' => Lab::ObjectStore.new(lab).start.properties, 'backup.interval' => '1s',
+        'backup.schedule' => '* * * * *',
         'backup.verify_schedule' => '', 'backup.stop_timeout' => '20s' }
     end
 
@@ -32,6 +33,7 @@ module Chaos
         attempt unless attempt.status == 3
       end
       return ["cannot restore #{@from}: #{dump.err}"] unless dump.ok?
+
       differing = TABLES.reject { |table| restored(dump.out, table) == live(table) }
       differing.map { |table| "chaos.#{table} differs after a restore from #{@from}" }
     end
@@ -44,6 +46,7 @@ module Chaos
     def run(*arguments) = @lab.exec(member, 'galera-ctl', 'backup', *arguments, limit: 180)
     def backup_names = run('list').out.scan(/^\d{8}T\S+$/)
     def live(table) = @lab.sql(member, "SELECT * FROM chaos.#{table}").out.tr("\t", ',').lines(chomp: true).sort
+
     def restored(dump, table)
       values = dump.scan(/^INSERT INTO `#{table}` VALUES(.*?);$/m).join
       values.delete("'").scan(/\((.*?)\)/).flatten.sort

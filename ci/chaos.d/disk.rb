@@ -22,6 +22,7 @@ module Chaos
     # Runs fsck. Does nothing while the VM is on.
     def repair
       return unless @broken && !vm.up?
+
       Open3.capture2e('e2fsck', '-f', '-y', vm.disk)
       @broken = false
     end
@@ -39,22 +40,27 @@ module Chaos
     def thaw
       guard, @guard = @guard, nil
       return unless guard
+
       @guard_input.close
       Process.wait(guard)
     end
 
     # Takes a crash-consistent snapshot, like an IaaS volume snapshot.
     def take_snapshot
-      script = "#{REQUIRE_IMAGE}; fsfreeze -f /var/vcap/store; cp --sparse=always #{vm.disk} #{snapshot}; fsfreeze -u /var/vcap/store"
+      script = "#{REQUIRE_IMAGE}; fsfreeze -f /var/vcap/store; cp --sparse=always #{vm.disk} #{snapshot}; " \
+               'fsfreeze -u /var/vcap/store'
       Open3.capture2e('nsenter', '-t', vm.init_pid, '-m', 'bash', '-c', script)
     end
 
     # Restores the whole disk (`how` is "disk") or only the data directory from the snapshot. The VM must be off.
     def restore_snapshot(how)
       return unless File.exist?(snapshot)
+
       Open3.capture2e('e2fsck', '-f', '-y', snapshot)
       return File.rename(snapshot, vm.disk) if how == 'disk'
-      script = "d=$(mktemp -d); mkdir $d/old $d/new; mount -o loop #{snapshot} $d/old; mount -o loop #{vm.disk} $d/new; " \
+
+      script = "d=$(mktemp -d); mkdir $d/old $d/new; mount -o loop #{snapshot} $d/old; " \
+               "mount -o loop #{vm.disk} $d/new; " \
                'rm -rf $d/new/mariadb/data; cp -a $d/old/mariadb/data $d/new/mariadb/; umount $d/old $d/new; rm -rf $d'
       output, status = Open3.capture2e('unshare', '--mount', '--propagation', 'private', 'bash', '-ec', script)
       raise Lab::Error, "cannot restore the data directory: #{output}" unless status.success?

@@ -6,7 +6,6 @@ require_relative 'stale_node'
 require_relative '../lab.d/stalls'
 
 module Chaos
-
   # Injects and repairs the faults of a schedule. A fault that does not apply, for example because the VM is off, is
   # skipped.
   #
@@ -49,7 +48,10 @@ module Chaos
     def disk(index) = @disks[member_name(index)]
     def up?(index) = @lab.vm(member_name(index)).up?
     def on_targets(item, &block) = item.on.map { |i| Thread.new { block.call(i) } }.each(&:join)
-    def sh(index, script, limit: 60) = up?(index) ? @lab.exec(member_name(index), 'sh', '-c', script, limit: limit) : nil
+
+    def sh(index, script, limit: 60)
+      up?(index) ? @lab.exec(member_name(index), 'sh', '-c', script, limit: limit) : nil
+    end
 
     # Includes the addresses that no instance has now, because a later deploy reuses them.
     def heal_all_addresses
@@ -72,6 +74,7 @@ module Chaos
       services = @lab.agent(vm.name).services
       # An interrupted recreate leaves monit without services. Retry, as the resurrector would.
       return @lab.start(vm.name, await: false) if services.empty?
+
       services.each { |s| @lab.monit(vm.name, 'start', s) }
     end
 
@@ -109,7 +112,11 @@ module Chaos
     end
 
     # Blocks the targets' appliers, so that flow control holds back the writer's commits.
-    def table_lock(item) = on_targets(item) { |i| @lab.sql(member_name(i), "LOCK TABLES chaos.numbers WRITE; DO SLEEP(#{item.for})") if up?(i) }
+    def table_lock(item)
+      on_targets(item) do |i|
+        @lab.sql(member_name(i), "LOCK TABLES chaos.numbers WRITE; DO SLEEP(#{item.for})") if up?(i)
+      end
+    end
 
     # Runs one of Lab::Stalls. Those that need a second member write through the one before the target.
     def during_stall(item, &block)
@@ -153,9 +160,11 @@ module Chaos
     def during_clock(item)
       index = item.on.first
       library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise Lab::Error, 'faketime is not installed'
-      stop = 'pkill -TERM -x galera-start; for i in $(seq 300); do pgrep -x galera-start >/dev/null || break; sleep 0.1; done'
+      stop = 'pkill -TERM -x galera-start; for i in $(seq 300); do pgrep -x galera-start >/dev/null || break; ' \
+             'sleep 0.1; done'
       restart_with = ->(env) { sh(index, "#{stop}; #{env} /var/vcap/jobs/mariadb/bin/start") }
       return yield unless up?(index)
+
       shifted = "LD_PRELOAD=#{library} FAKETIME=#{item.how}"
       # mariadbd does not inherit the supervisor's environment.
       @lab.with_program_wrapper(member_name(index), 'mariadbd', "export #{shifted}") do
@@ -198,6 +207,7 @@ module Chaos
       on_targets(item) { |i| power_off(i) }
       yield
       return on_targets(item) { |i| power_on(i) } if item.how == 'together'
+
       item.on.each do |i|
         power_on(i)
         sleep 2
@@ -252,6 +262,7 @@ module Chaos
     def during_proxy_link(item)
       first, second = @lab.instances_with_job('proxy')
       return yield unless second
+
       target, other = member_name(item.on.first), member_name((item.on.first + 1) % all.size)
       links = { 'peer' => [[first, second]],
                 'one' => [[second, target]],
@@ -331,6 +342,7 @@ module Chaos
     def during_old_disk(item)
       index = item.on.first
       return unless up?(index)
+
       disk(index).take_snapshot
       yield
       power_off(index)
@@ -344,6 +356,7 @@ module Chaos
       powered_off_at = Time.now
       yield
       return power_on(index) unless may_destroy_disk?(index, powered_off_at)
+
       @power[index].synchronize { @lab.recreate(member_name(index), lose_disk: true, await: false) }
     end
 
@@ -382,6 +395,7 @@ module Chaos
     def during_monit(item)
       index = item.on.first
       return unless up?(index)
+
       @lab.monit(member_name(index), item.how == 'unmonitor' ? 'unmonitor' : item.how, 'mariadb')
       sh(index, 'pkill -KILL -x mariadbd') if item.how == 'unmonitor'
       yield
@@ -464,14 +478,16 @@ module Chaos
     # --- SQL
 
     def ddl(item)
-      statement = { 'create' => "CREATE TABLE IF NOT EXISTS chaos.made_#{item.at.to_i} (a INT PRIMARY KEY) AS SELECT n AS a FROM chaos.entries GROUP BY n",
-                    'alter' => "ALTER TABLE chaos.bulk ADD COLUMN IF NOT EXISTS c#{item.at.to_i} INT DEFAULT 7, ADD INDEX IF NOT EXISTS (v)",
+      statement = { 'create' => "CREATE TABLE IF NOT EXISTS chaos.made_#{item.at.to_i} (a INT PRIMARY KEY) AS " \
+                                'SELECT n AS a FROM chaos.entries GROUP BY n',
+                    'alter' => "ALTER TABLE chaos.bulk ADD COLUMN IF NOT EXISTS c#{item.at.to_i} INT DEFAULT 7, " \
+                               'ADD INDEX IF NOT EXISTS (v)',
                     'drop' => 'DROP TABLE IF EXISTS chaos.made_1, chaos.made_2, chaos.made_3' }.fetch(item.how)
       log_result(item.on.first, sql(item.on.first, statement))
     end
 
-    # Runs DDL that fails on the target only: under a timeout on the writer, or with a file in its way on a standby. If the
-    # target stayed in the cluster, the clients' next numbers would land in the wrong column.
+    # Runs DDL that fails on the target only: under a timeout on the writer, or with a file in its way on a standby. If
+    # the target stayed in the cluster, the clients' next numbers would land in the wrong column.
     def one_sided_ddl(item)
       index = item.on.first
       all.each { |i| sh(i, "rm -rf #{STORE}/data.quarantined-* #{STORE}/data.abandoned-*") }
@@ -488,12 +504,14 @@ module Chaos
     end
 
     def bulk(item)
-      statement = { 'insert' => "INSERT INTO chaos.bulk (v) SELECT CONCAT('v', seq) FROM chaos.seq_1_to_20000", 'update' => "UPDATE chaos.bulk SET v = CONCAT(v, '+')",
+      statement = { 'insert' => "INSERT INTO chaos.bulk (v) SELECT CONCAT('v', seq) FROM chaos.seq_1_to_20000",
+                    'update' => "UPDATE chaos.bulk SET v = CONCAT(v, '+')",
                     'delete' => 'DELETE FROM chaos.bulk WHERE id % 2 = 0' }.fetch(item.how)
       log_result(item.on.first, sql(item.on.first, statement))
     end
 
     def sql(index, statement) = up?(index) ? @lab.sql(member_name(index), statement, limit: 60) : nil
+
     def log_result(index, result)
       outcome = result ? "#{result.status}: #{result.to_s.split.join(' ')[0, 300]}" : 'VM is off'
       @log.call("#{member_name(index)}: #{outcome}")

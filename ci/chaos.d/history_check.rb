@@ -13,7 +13,8 @@ module Chaos
     def initialize(history, final_lists)
       @history, @final = history, Hash.new([]).merge(final_lists)
       @appender = history.flat_map { |t| t.appends.map { |write| [write, t] } }.to_h
-      @position = final_lists.flat_map { |key, list| list.each_with_index.map { |element, at| [[key, element], at] } }.to_h
+      @position = final_lists
+        .flat_map { |key, list| list.each_with_index.map { |element, at| [[key, element], at] } }.to_h
     end
 
     # Returns the anomalies by name, each with a list of examples.
@@ -60,9 +61,12 @@ module Chaos
       end
     end
 
-    # A transaction must follow those whose writes it read or overwrote, and precede the one that overwrote what it read.
+    # A transaction must follow those whose writes it read or overwrote, and precede the one that overwrote what it
+    # read.
     def check_cycles(reads)
-      edges = @final.flat_map { |key, list| (1...list.size).map { |at| [appender_at(key, at - 1), appender_at(key, at)] } }
+      edges = @final.flat_map do |key, list|
+        (1...list.size).map { |at| [appender_at(key, at - 1), appender_at(key, at)] }
+      end
       edges += reads.flat_map do |reader, key, length|
         last_seen = appender_at(key, length - 1) if length.positive?
         [[last_seen, reader], [reader, appender_at(key, length)]]

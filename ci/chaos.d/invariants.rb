@@ -6,7 +6,8 @@ module Chaos
   # Checks the invariants that must hold after all faults are repaired.
   class Invariants
     # Processes that may remain on a VM: its init, the lab's helpers and this release's daemons.
-    EXPECTED_PROCESSES = %w[init.sh sleep monit galera-start galera-agent galera-backup galera-proxy galera-watchdog galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
+    EXPECTED_PROCESSES = %w[init.sh sleep monit galera-start galera-agent galera-backup galera-proxy galera-watchdog
+                            galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
 
     attr_reader :failures
 
@@ -18,11 +19,14 @@ module Chaos
     end
 
     # Members that have their jobs installed. An interrupted deploy may leave an empty VM.
-    def deployed = @lab.members.select { |m| Dir.exist?(@lab.vm(m).vcap('jobs')) && @lab.agent(m).jobs.include?('mariadb') }
+    def deployed
+      @lab.members.select { |m| Dir.exist?(@lab.vm(m).vcap('jobs')) && @lab.agent(m).jobs.include?('mariadb') }
+    end
 
     # Returns [cluster_status, cluster_size, local_state_comment], or [] if the member is unreachable.
     def status(member)
       return [] unless @lab.vm(member).up?
+
       names = %w[cluster_status cluster_size local_state_comment].map { |n| "'wsrep_#{n}'" }.join(', ')
       query = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN (#{names}) " \
               "ORDER BY VARIABLE_NAME = 'wsrep_local_state_comment', VARIABLE_NAME DESC"
@@ -44,7 +48,11 @@ module Chaos
       missing = missing_writes
       @lost = missing.size
       excused, lost = missing.partition { |write| accepted_losses.include?(write) }
-      fail_check("#{lost.size} acknowledged writes are missing on some member: #{lost.first(10).map(&:id).join(', ')}") if lost.any?
+      if lost.any?
+        fail_check(
+          "#{lost.size} acknowledged writes are missing on some member: #{lost.first(10).map(&:id).join(', ')}"
+        )
+      end
       violations = @workload.ledger.violations.reject { |violation| excused.include?(violation.write) }
       violations.first(5).each { |violation| fail_check("reader: #{violation}") }
       self
@@ -59,6 +67,7 @@ module Chaos
     def rows(member, statement)
       result = @lab.sql(member, "SET SESSION wsrep_sync_wait = 1; #{statement}", limit: 60)
       return fail_check("#{member}: #{statement}: #{result}") && [] unless result.ok?
+
       result.out.lines.map { |l| l.chomp.split("\t") }
     end
 
@@ -75,7 +84,8 @@ module Chaos
     end
 
     def check_tables_match
-      tables = rows(@lab.members.first, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1").flatten
+      tables = rows(@lab.members.first,
+                    "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1").flatten
       sums = @lab.members.to_h do |member|
         in_chaos = "WHERE TABLE_SCHEMA = 'chaos'"
         columns = "SELECT TABLE_NAME, COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS #{in_chaos}"
@@ -107,7 +117,9 @@ module Chaos
     def check_evict_lists_empty
       stale = {}
       Lab.wait('the evict lists to be empty', 15, pause: 0.5) do
-        lists = @lab.members.to_h { |member| [member, rows(member, "SHOW GLOBAL STATUS LIKE 'wsrep_evs_evict_list'").dig(0, 1)] }
+        lists = @lab.members.to_h do |member|
+          [member, rows(member, "SHOW GLOBAL STATUS LIKE 'wsrep_evs_evict_list'").dig(0, 1)]
+        end
         (stale = lists.compact).empty?
       end
     rescue Lab::Error

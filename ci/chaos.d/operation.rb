@@ -14,7 +14,9 @@ module Chaos
   def self.ops_with_azs(lab, azs) = ops_with(lab, '/instance_groups/name=mysql/azs', azs)
 
   # Returns the AZ of each member, with a new AZ for the members in `replaced`.
-  def self.azs_replacing(lab, replaced) = lab.members.map { |m| replaced.include?(m) ? "z-#{SecureRandom.hex(2)}" : lab.vm(m).instance['az'] }
+  def self.azs_replacing(lab, replaced)
+    lab.members.map { |m| replaced.include?(m) ? "z-#{SecureRandom.hex(2)}" : lab.vm(m).instance['az'] }
+  end
 
   # One BOSH operation on a healthy cluster. It must either complete, or be refused while a member still serves, with
   # a message whose advice works.
@@ -33,6 +35,7 @@ module Chaos
     # Each block of ten seeds has every kind once.
     def self.draw(seed)
       return if seed < FIRST_OPERATION_SEED
+
       round, place = seed.divmod(KINDS.size)
       KINDS.shuffle(random: Random.new(round))[place]
     end
@@ -59,10 +62,12 @@ module Chaos
     def outcome
       return 'not run' unless @seconds
       return 'failed' if @failures.any?
+
       @remedies.empty? ? 'completed' : "refused, then #{@remedies.uniq.join(' and ')}"
     end
 
     def to_h = { 'kind' => @kind, 'outcome' => outcome, 'seconds' => @seconds, 'downtime' => @availability.downtime }
+
     def to_s
       downtime = ", #{@availability.downtime} s down" if @availability.downtime.positive?
       "#{@kind} #{outcome} (#{@seconds} s#{downtime})"
@@ -72,11 +77,13 @@ module Chaos
 
     def log(text) = @log.call(text)
     def pick(count) = @lab.members.sample(count, random: @random)
+
     # BOSH replaces an instance only if its AZ leaves the manifest, so members that share an AZ stay or go together.
     def pick_alone_in_az
       by_az = @lab.members.group_by { |member| @lab.vm(member).instance['az'] }
       by_az.values.select(&:one?).sample(random: @random)
     end
+
     def instance_ids = @lab.members.map { |m| @lab.vm(m).instance['id'] }
 
     # --- operations
@@ -87,8 +94,11 @@ module Chaos
     def replace_all
       azs = Chaos.azs_replacing(@lab, @lab.members)
       old_ids = instance_ids
-      expect_refusal(/add the new ones in one deploy and remove the old ones in the next/, 'replaced in two deploys') { deploy_azs(azs) }
-      kept = @lab.vms.map(&:instance).select { |instance| old_ids.include?(instance['id']) }.map { |instance| instance['az'] }
+      expect_refusal(/add the new ones in one deploy and remove the old ones in the next/,
+                     'replaced in two deploys') { deploy_azs(azs) }
+      kept = @lab.vms.map(&:instance)
+        .select { |instance| old_ids.include?(instance['id']) }
+        .map { |instance| instance['az'] }
       deploy_azs((kept + azs).first(azs.size))
       deploy_azs(azs)
       raise Failed, 'an old member remains' if instance_ids.intersect?(old_ids)
@@ -98,7 +108,9 @@ module Chaos
     def move_all = change_addresses(@lab.members) { @lab.deploy(move: @lab.members) }
 
     def create_swap_delete
-      change_addresses(@lab.members) { @lab.deploy(ops: Chaos.ops_with(@lab, '/update/vm_strategy?', 'create-swap-delete'), recreate: true) }
+      change_addresses(@lab.members) do
+        @lab.deploy(ops: Chaos.ops_with(@lab, '/update/vm_strategy?', 'create-swap-delete'), recreate: true)
+      end
       # Later seeds on this lab use the default strategy. This deploy updates no instance.
       @lab.deploy(ops: @lab.ops[..-2])
     end
@@ -121,6 +133,7 @@ module Chaos
       Lab.wait("#{joiner} to start its SST", 60, pause: 0.3) { receiving_sst?(joiner) }
       sleep @random.rand(13)
       raise Failed, "the SST of #{joiner} ended before the stop" unless receiving_sst?(joiner)
+
       log("stopping #{joiner}")
       @lab.stop(joiner)
       nft(joiner, 'delete table inet chaos')
@@ -130,7 +143,8 @@ module Chaos
     def invalid_property = deploy_mistake('mariadb.stop_timeout', 30, /Invalid configuration.*stop_timeout/m)
 
     def invalid_option
-      deploy_mistake('mariadb.additional_my_cnf', { 'mysqld' => { 'innodb_lock_wait_timout' => 5 } }, /no such option.*innodb_lock_wait_timout/)
+      deploy_mistake('mariadb.additional_my_cnf', { 'mysqld' => { 'innodb_lock_wait_timout' => 5 } },
+                     /no such option.*innodb_lock_wait_timout/)
     end
 
     # --- steps
@@ -149,6 +163,7 @@ module Chaos
 
     def deploy_without_arbitrator_if_advised(ops:)
       return unless refused?(/Stop the arbitrator/, 'stopped the arbitrator') { @lab.deploy(ops: ops) }
+
       @lab.stop('arbitrator/0')
       @lab.deploy(ops: ops)
       @lab.start('arbitrator/0')
@@ -164,6 +179,7 @@ module Chaos
       end
       return attempt.call if previous.include?(DNS_LINKS)
       return unless refused?(/Undo the change.*use_dns_addresses: true/, 'switched to DNS links', &attempt)
+
       @lab.deploy(ops: previous + [DNS_LINKS])
       log('repeating the change with DNS links')
       attempt.call
@@ -175,7 +191,9 @@ module Chaos
       @lab.deploy(properties: previous)
     end
 
-    def expect_refusal(advice, remedy, &task) = refused?(advice, remedy, &task) || raise(Failed, 'the deploy should have been refused')
+    def expect_refusal(advice, remedy, &task)
+      refused?(advice, remedy, &task) || raise(Failed, 'the deploy should have been refused')
+    end
 
     # Returns true if the block fails with the given advice, which the caller must then follow. Raises any other error.
     def refused?(advice, remedy)
@@ -186,6 +204,7 @@ module Chaos
       message = e.message.split(/^\S+ \S+\.log:$/).first
       raise unless message.match?(advice)
       raise Failed, "no member serves after the refusal: #{message}" unless @availability.available?
+
       log("refused: #{message.lines.grep_v(/ waiting, /).join.split.join(' ')}")
       @remedies << remedy
       true

@@ -37,10 +37,12 @@ module Chaos
     # Runs one diagnosis, and acts if the recent ones agree. Returns true if it acted.
     def step
       return false if @actions.size >= MAX_ACTIONS || (@last && now - @last < @interval)
+
       @last = now
       diagnosis = diagnose
       @recent_advice = (@recent_advice + [diagnosis && recommended_action(diagnosis)]).last(@confirmations)
       return false unless @recent_advice.size == @confirmations && @recent_advice.uniq.size == 1 && @recent_advice.first
+
       @recent_advice = []
       perform(*recommended_action(diagnosis))
       true
@@ -57,18 +59,25 @@ module Chaos
       was_started = ->(member) { @actions.any? { |action| action.end_with?("mariadb on #{member}") } }
       idle = commands.find { |c| c['command'] == 'monit start mariadb' && !was_started.call(c['member']) }
       return [:start, idle['member']] if idle
+
       if diagnosis['class'].start_with?('down')
         force = commands.find { |c| c['last_resort'] }
-        return [:forced, *force['command'].match(FORCED_BOOTSTRAP).captures] if diagnosis['class'] == 'down_needs_operator' && force
+        if diagnosis['class'] == 'down_needs_operator' && force
+          return [:forced, *force['command'].match(FORCED_BOOTSTRAP).captures]
+        end
+
         advised = commands.find { |c| c['command'].start_with?('bosh run-errand bootstrap') }
         return [:errand, advised['command'][/--instance (\S+)/, 1]] if advised
       end
-      member_action(diagnosis, commands) if diagnosis['class'] == 'degraded' || BLOCKED_WRITES_CODES.include?(diagnosis['code'])
+      if diagnosis['class'] == 'degraded' || BLOCKED_WRITES_CODES.include?(diagnosis['code'])
+        member_action(diagnosis, commands)
+      end
     end
 
     def member_action(diagnosis, commands)
       member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
       return [:rejoin, member['name']] if member
+
       # The repairs for MembersDiffer are alternatives, between which this operator cannot choose.
       repair = commands.find { |c| c['command'].start_with?('galera-ctl repair') }
       is_table_missing = diagnosis['members'].any? { |it| it['code'] == 'TableMissing' } if repair
@@ -81,7 +90,8 @@ module Chaos
       when :errand then errand(*arguments)
       when :rejoin then abandon_data(*arguments)
       when :repair then repair(*arguments)
-      when :start then record_action("monit start mariadb on #{arguments.first}", @lab.monit(arguments.first, 'start', 'mariadb'))
+      when :start
+        record_action("monit start mariadb on #{arguments.first}", @lab.monit(arguments.first, 'start', 'mariadb'))
       end
     end
 
@@ -109,9 +119,13 @@ module Chaos
     def abandon_data(member)
       result = @lab.exec(member, Faults::CTL, 'rejoin', '--abandon-data', limit: 90)
       # Another member has started an SST since the diagnosis.
-      return @log.call("#{member}: #{result.text}") if result.text.include?('no member of the primary component can be a donor yet')
+      if result.text.include?('no member of the primary component can be a donor yet')
+        return @log.call("#{member}: #{result.text}")
+      end
+
       record_action("galera-ctl rejoin --abandon-data on #{member}", result)
       return if result.ok?
+
       record_refusal("#{member}: galera-ctl rejoin --abandon-data", result)
       record_action("monit restart mariadb on #{member}", @lab.monit(member, 'restart', 'mariadb'))
     end

@@ -11,7 +11,8 @@ module Chaos
 
   # The cluster configuration for a seed. Consecutive seeds share a configuration, and so a lab, because deploying takes
   # longer than most schedules.
-  Options = Struct.new(:members, :tls, :arbitrator, :proxy, :recovery, :links, :is_default, :extra_ops, :extra_properties, keyword_init: true) do
+  Options = Struct.new(:members, :tls, :arbitrator, :proxy, :recovery, :links, :is_default, :extra_ops,
+                       :extra_properties, keyword_init: true) do
     # Command-line settings override the drawn ones.
     def self.draw(seed, members: nil, links: nil, ops: [], properties: {})
       random = Random.new(seed / SEEDS_PER_CLUSTER)
@@ -19,13 +20,16 @@ module Chaos
       tls = random.rand < 0.25
       # An unused draw. Without it, recorded seeds would get other configurations.
       random.rand unless tls
-      new(members: count, tls: tls, arbitrator: random.rand < 0.5 && count == 2, proxy: random.rand < 0.25 || seed >= FIRST_EVICTION_SEED,
+      new(members: count, tls: tls, arbitrator: random.rand < 0.5 && count == 2,
+          proxy: random.rand < 0.25 || seed >= FIRST_EVICTION_SEED,
           recovery: random.rand < 0.15 ? 'errand' : 'provable',
-          links: links || (seed >= FIRST_OPERATION_SEED && random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops, extra_properties: properties)
+          links: links || (seed >= FIRST_OPERATION_SEED && random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops,
+          extra_properties: properties)
     end
 
     def self.default_manifest(ops:, properties:)
-      new(members: 3, tls: true, proxy: true, recovery: 'provable', links: 'DNS', is_default: true, extra_ops: ops, extra_properties: properties)
+      new(members: 3, tls: true, proxy: true, recovery: 'provable', links: 'DNS', is_default: true, extra_ops: ops,
+          extra_properties: properties)
     end
 
     # The default manifest with three members, two and an arbitrator, or five.
@@ -36,7 +40,9 @@ module Chaos
 
     def ops
       return Lab::OpsFiles.default(*('arbitrator' if arbitrator)) + extra_ops if is_default
-      Lab::OpsFiles.minimal(*('arbitrator' if arbitrator), tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] + extra_ops
+
+      Lab::OpsFiles.minimal(*('arbitrator' if arbitrator), tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] +
+        extra_ops
     end
 
     # Timeouts are shortened to match schedules that last seconds.
@@ -44,7 +50,8 @@ module Chaos
       { 'mariadb.auto_recovery' => recovery, 'mariadb.pc_recovery_timeout' => '20s',
         # On a busy machine, mariadb-backup can take this long to send its first data.
         'mariadb.stall_timeout_overrides.join' => "#{20 * Lab::TIMEOUT_FACTOR}s",
-        'mariadb.stall_timeout_overrides.bootstrap' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.stall_timeout_overrides.drain' => '60s', 'mariadb.drain.grace' => '1s',
+        'mariadb.stall_timeout_overrides.bootstrap' => '60s', 'mariadb.stop_timeout' => '30s',
+        'mariadb.stall_timeout_overrides.drain' => '60s', 'mariadb.drain.grace' => '1s',
         'mariadb.drain.unhealthy_peer_timeout' => '5s', 'mariadb.seeded_databases' => ['chaos'],
         'mariadb.additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timeout' => 10 } },
         'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }

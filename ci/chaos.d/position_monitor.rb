@@ -11,7 +11,8 @@ module Chaos
   class PositionMonitor
     INTERVAL = 0.4
     TIMEOUT = 3
-    CONNECTION_ERRORS = [SystemCallError, IOError, Timeout::Error, OpenSSL::OpenSSLError, JSON::ParserError, Lab::Error].freeze
+    CONNECTION_ERRORS = [SystemCallError, IOError, Timeout::Error, OpenSSL::OpenSSLError, JSON::ParserError,
+                         Lab::Error].freeze
 
     attr_reader :samples
 
@@ -29,6 +30,7 @@ module Chaos
 
     def failures
       return ['no agent reported the position of a running server'] if @samples.zero?
+
       @failures.values
     end
 
@@ -36,6 +38,7 @@ module Chaos
     def record(member, observation)
       process, position = observation['process'], observation.dig('position_status', 'position')
       return if process.nil? || position.nil? || process['is_offline_run']
+
       state_uuid, seqno = position.split(':').then { |uuid, number| [uuid, Integer(number)] }
       run = [member, observation.dig('member', 'boot_id'), *process.values_at('pid', 'start_ticks'), state_uuid]
       highest = @highest[run] = [@highest[run], seqno].compact.max
@@ -51,7 +54,9 @@ module Chaos
       request = Net::HTTP::Get.new('/v1/observation?latest')
       request.basic_auth(*config.values_at('username', 'password'))
       Lab::Connection.in_namespace("/run/netns/#{@lab.client_namespace}") do
-        Net::HTTP.start(@lab.address(member), 9200, nil, **http_options(member, config)) { |http| poll(member, http, request) }
+        Net::HTTP.start(@lab.address(member), 9200, nil, **http_options(member, config)) do |http|
+          poll(member, http, request)
+        end
       end
     rescue *CONNECTION_ERRORS
       sleep INTERVAL
@@ -68,7 +73,10 @@ module Chaos
     def http_options(member, config)
       options = { open_timeout: TIMEOUT, read_timeout: TIMEOUT, max_retries: 0 }
       return options unless config['tls']
-      certificate, key = %w[pem key].map { |type| File.read(@lab.vm(member).job_file('galera-agent', "config/tls/client.#{type}")) }
+
+      certificate, key = %w[pem key].map do |type|
+        File.read(@lab.vm(member).job_file('galera-agent', "config/tls/client.#{type}"))
+      end
       options.merge(use_ssl: true, verify_mode: OpenSSL::SSL::VERIFY_NONE,
                     cert: OpenSSL::X509::Certificate.new(certificate), key: OpenSSL::PKey.read(key))
     end

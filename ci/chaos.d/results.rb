@@ -57,6 +57,7 @@ module Chaos
       times = by_method.transform_values { |records| records.map { |record| record['seconds'] }.sort }
       times.sort_by { |_, seconds| -seconds.size }
     end
+
     def percentile(sorted, part) = sorted[[(sorted.size * part).ceil - 1, 0].max]
 
     def recovery_row(kind, seconds)

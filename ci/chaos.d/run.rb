@@ -47,6 +47,7 @@ module Chaos
       sleep 1
       perform_operation if @operation
       return self if failed?
+
       @initial_epochs, @backup_check = epoch_history, (BackupCheck.new(@lab) if backups)
       @positions = PositionMonitor.new(@lab).start
       @server_logs = @lab.members.to_h { |member| [member, Lab::LogTail.new(@lab.vm(member), Lab::LogTail::SERVER)] }
@@ -85,7 +86,9 @@ module Chaos
     end
 
     # Directory for the logs of a failed seed.
-    def log_dir = @log_dir ||= File.join(Lab::RELEASE, 'target', 'chaos', "#{@seed}-#{Time.now.utc.strftime('%Y%m%dT%H%M%S')}")
+    def log_dir
+      @log_dir ||= File.join(Lab::RELEASE, 'target', 'chaos', "#{@seed}-#{Time.now.utc.strftime('%Y%m%dT%H%M%S')}")
+    end
 
     private
 
@@ -96,9 +99,14 @@ module Chaos
 
     def perform_operation
       @operation.call
-      return @failures.concat(@operation.failures.map { |failure| "#{@operation.kind}: #{failure}" }) if @operation.failures.any?
+      if @operation.failures.any?
+        return @failures.concat(@operation.failures.map { |failure| "#{@operation.kind}: #{failure}" })
+      end
+
       @invariants = Invariants.new(@lab, @workload)
-      @failures << "#{@lab.members.size} members exist instead of #{@options.members}" unless @lab.members.size == @options.members
+      unless @lab.members.size == @options.members
+        @failures << "#{@lab.members.size} members exist instead of #{@options.members}"
+      end
       begin
         await_health('all members to be Synced', @within)
       rescue Lab::Error => e
@@ -130,6 +138,7 @@ module Chaos
       threads.zip(@schedule.items).each do |thread, item|
         limit = %w[deploy scale replace readdress stale-node].include?(item.fault) ? LONG_FAULT_LIMIT : FAULT_LIMIT
         next if thread.join([ends + limit - now, 0.1].max)
+
         thread.kill
         @failures << "#{item.fault} on #{item.on.join(',')} did not end within #{limit} s"
       end
@@ -168,15 +177,21 @@ module Chaos
       await_health('all to be Synced after the deployment', @within)
     rescue Lab::Error => e
       # A cluster without a Primary Component may need the operator first. The deploy is repeated after that.
-      required ? @failures << "deploy failed on a healthy cluster: #{e.message}" : log("deploy failed, will retry: #{e.message.lines.first}")
+      if required
+        @failures << "deploy failed on a healthy cluster: #{e.message}"
+      else
+        log("deploy failed, will retry: #{e.message.lines.first}")
+      end
     end
 
-    # Follows "A deleted member is reported as not reachable" in src/guide/troubleshooting/deploy-fails.md if it applies.
+    # Follows "A deleted member is reported as not reachable" in src/guide/troubleshooting/deploy-fails.md if it
+    # applies.
     def finish_deploy
       @lab.deploy(nodes: @options.members, force: true)
     rescue Lab::Error => e
       unreachable = e.message[/cannot leave: .*not reachable: (.*?)Fix that first/, 1].to_s.scan(%r{mysql/\d+}).uniq
       raise unless @use_operator && unreachable.any? && (unreachable & @lab.members).empty? && @invariants.healthy?
+
       log("repeating the deploy without #{unreachable.join(', ')}, which it has deleted")
       @operator.actions << 'galera-ctl maintenance on'
       refusing = e.message[%r{(mysql/\d+) cannot leave}, 1]
@@ -200,7 +215,8 @@ module Chaos
 
     # Checks that writes are acknowledged again.
     def check_writes(since)
-      Lab.wait('writes through every proxy, or without proxies on every member, to be acknowledged', 20, pause: 0.3) { @workload.served?(since) }
+      Lab.wait('writes through every proxy, or without proxies on every member, to be acknowledged', 20,
+               pause: 0.3) { @workload.served?(since) }
     rescue Lab::Error => e
       @failures << "#{e.message} (#{@workload.ledger.connection_errors})"
     end
@@ -223,7 +239,9 @@ module Chaos
 
     # An epoch's time is rounded down, and precedes the start of its server.
     def accept_forced_bootstraps
-      epoch_history.select { |epoch| epoch['proof'].start_with?('Forced') && !@initial_epochs.include?(epoch) }.each do |epoch|
+      epoch_history
+        .select { |epoch| epoch['proof'].start_with?('Forced') && !@initial_epochs.include?(epoch) }
+        .each do |epoch|
         @accepted_losses.add_forced_bootstrap(seqno: epoch['start_seqno'], at: Time.iso8601(epoch['created_at']) + 1)
       end
     end
@@ -234,19 +252,25 @@ module Chaos
         return "operator: #{kinds.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}"
       end
       return 'never' unless @seconds
+
       proofs = epoch_history.drop(@initial_epochs.size).map { |epoch| epoch['proof'][/\w+/] }
       return "bootstrap: #{proofs.uniq.join(', ')}" if proofs.any?
       return 'nothing to recover' if @seconds < 0.5
+
       @primary ? 'members joined a primary' : 'PC recovery or re-merge'
     end
 
     def record_result
-      Results.add('seed' => @seed, 'at' => @started_at.utc.strftime('%FT%TZ'), 'options' => @options.to_s, 'operation' => @operation&.to_h,
+      Results.add('seed' => @seed, 'at' => @started_at.utc.strftime('%FT%TZ'), 'options' => @options.to_s,
+                  'operation' => @operation&.to_h,
                   'faults' => @faults ? @schedule.items.map(&:fault) : [],
-                  'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads, 'lost' => @invariants&.lost || 0,
-                  'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method, 'operator' => @operator.actions,
+                  'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads,
+                  'lost' => @invariants&.lost || 0,
+                  'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method,
+                  'operator' => @operator.actions,
                   'transactions' => @transactions&.count, 'writer_changes' => @transactions&.writer_changes,
-                  'reconnect_reads' => ledger.reconnect_reads, 'positions' => @positions&.samples, 'failures' => @failures)
+                  'reconnect_reads' => ledger.reconnect_reads, 'positions' => @positions&.samples,
+                  'failures' => @failures)
     end
 
     def ledger = @workload.ledger
@@ -302,12 +326,15 @@ module Chaos
     # The model's quorum rule is checked against these logs: see `src/model/quorum_traces.rs`.
     def save_server_logs
       directory = FileUtils.mkdir_p(File.join(Lab::RELEASE, 'target', 'chaos', 'server-logs')).first
-      @server_logs.each { |member, log| File.binwrite(File.join(directory, "#{File.basename(log_dir)}-#{member.tr('/', '-')}.log"), log.read) }
+      @server_logs.each do |member, log|
+        File.binwrite(File.join(directory, "#{File.basename(log_dir)}-#{member.tr('/', '-')}.log"), log.read)
+      end
     end
 
     def save_report
       first = @lab.members.find { |m| @lab.vm(m).up? } or return
-      @lab.exec(first, 'sh', '-c', "#{Faults::CTL} report --last 10m --directory /var/vcap/sys/log/chaos-report", limit: 90)
+      @lab.exec(first, 'sh', '-c', "#{Faults::CTL} report --last 10m --directory /var/vcap/sys/log/chaos-report",
+                limit: 90)
       report_dir = @lab.vm(first).vcap('sys', 'log', 'chaos-report')
       FileUtils.cp_r(report_dir, log_dir) if Dir.exist?(report_dir)
     end

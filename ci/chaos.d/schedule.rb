@@ -58,7 +58,8 @@ module Chaos
     # First seed that can draw each newer fault, so that older seeds still reproduce what they found.
     FIRST_SEED = { 'out-of-memory' => 3000, 'triggered' => 17_000 }.freeze
     # Faults that take away a member's disk or VM. They must not overlap on one member.
-    EXCLUSIVE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all deploy scale
+    EXCLUSIVE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all
+                   deploy scale
                    replace readdress].freeze
     # Faults that destroy data. At most one per schedule, because two could destroy every copy.
     DESTRUCTIVE = %w[old-disk new-disk replace].freeze
@@ -75,12 +76,16 @@ module Chaos
       count = 3 + random.rand(5)
       100.times do
         break if items.size == count
+
         item = item(random, kinds, options.members, at)
         next unless fits?(item, items)
+
         items << item
         at = (at + [0.1, 0.3, 1.0, 2.5, 5.0].sample(random: random)).round(1)
       end
-      items += triggered_outage(random, options.members, items.map(&:ends).max) if seed >= FIRST_SEED['triggered'] && random.rand < 0.75
+      if seed >= FIRST_SEED['triggered'] && random.rand < 0.75
+        items += triggered_outage(random, options.members, items.map(&:ends).max)
+      end
       items += topology_fault(random, options, items) if seed >= FIRST_OPERATION_SEED && random.rand < 0.3
       items << eviction_fault(random, options.members) if seed >= FIRST_EVICTION_SEED && random.rand < 0.5
       new(items)
@@ -97,7 +102,8 @@ module Chaos
       def item(random, kinds, members, at)
         fault = draw_fault(random, kinds)
         _, targets, how, seconds = KINDS.fetch(fault)
-        Item.new(at: at, fault: fault, on: targets(random, targets, members), how: how&.sample(random: random), for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
+        Item.new(at: at, fault: fault, on: targets(random, targets, members), how: how&.sample(random: random),
+                 for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
       end
 
       # Returns one more outage, and a TriggeredFault that hits the recovery from it.
@@ -105,12 +111,14 @@ module Chaos
         fault, how = [%w[kill mariadbd], %w[no-view removed]].sample(random: random)
         on = targets(random, %i[one few all all].sample(random: random), members).sort
         [Item.new(at: at, fault: fault, on: on, how: how, for: 0),
-         Item.new(at: (at + 0.3).round(1), fault: 'triggered', on: [*0...members], how: TriggeredFault::VARIANTS.sample(random: random), for: 15)]
+         Item.new(at: (at + 0.3).round(1), fault: 'triggered', on: [*0...members],
+                  how: TriggeredFault::VARIANTS.sample(random: random), for: 15)]
       end
 
       # Returns a crash whose eviction is interrupted. It precedes the other faults, which could prevent the eviction.
       def eviction_fault(random, members)
-        Item.new(at: 0.0, fault: 'eviction', on: targets(random, :one, members), how: TriggeredFault::EVICTION_VARIANTS.sample(random: random), for: 3)
+        Item.new(at: 0.0, fault: 'eviction', on: targets(random, :one, members),
+                 how: TriggeredFault::EVICTION_VARIANTS.sample(random: random), for: 3)
       end
 
       # Returns at most one deploy that replaces a member or changes its address, starting just before another fault.
@@ -142,8 +150,10 @@ module Chaos
       def fits?(item, others)
         overlapping = others.select { |o| o.ends + 2 > item.at && o.at < item.ends + 2 }
         return false if DESTRUCTIVE.include?(item.fault) && others.any? { |o| DESTRUCTIVE.include?(o.fault) }
+
         excludes_item = ->(other) { EXCLUSIVE.include?(other.fault) && (other.on & item.on).any? }
         return false if EXCLUSIVE.include?(item.fault) && overlapping.any?(&excludes_item)
+
         overlapping.count { |o| o.for.positive? } < MAX_CONCURRENT
       end
     end

@@ -21,15 +21,19 @@ module Chaos
     def initialize(lab) = (@lab, @history, @numbered_on, @errors, @threads = lab, [], [], Hash.new(0), [])
 
     def start
-      statements = ['CREATE TABLE chaos.lists (k INT PRIMARY KEY, v TEXT)', "INSERT INTO chaos.lists SELECT seq, '' FROM chaos.seq_0_to_#{KEYS + ACTIVE_KEYS}",
+      statements = ['CREATE TABLE chaos.lists (k INT PRIMARY KEY, v TEXT)',
+                    "INSERT INTO chaos.lists SELECT seq, '' FROM chaos.seq_0_to_#{KEYS + ACTIVE_KEYS}",
                     'CREATE TABLE chaos.mutex (id INT PRIMARY KEY)', 'INSERT INTO chaos.mutex VALUES (1)',
                     'CREATE TABLE chaos.numbers (id SERIAL PRIMARY KEY, series CHAR(5), n INT, KEY (series, n))',
                     "INSERT INTO chaos.numbers (series, n) SELECT 'fill', seq FROM chaos.seq_1_to_20000"]
       result = @lab.sql(@lab.members.first, statements.join('; '))
       raise Lab::Error, "cannot create the tables: #{result}" unless result.ok?
+
       (proxies.any? ? proxies : @lab.members).each do |instance|
         2.times { client(instance, 'SERIALIZABLE') { |session, member| append_and_read(session, member) } }
-        MUTEXES.each_key { |series| client(instance, 'REPEATABLE READ') { |session, member| take_number(session, member, series) } }
+        MUTEXES.each_key do |series|
+          client(instance, 'REPEATABLE READ') { |session, member| take_number(session, member, series) }
+        end
       end
     end
 
@@ -41,6 +45,7 @@ module Chaos
     def committed = @history.select { |t| t.outcome == :committed }
     def count = committed.size + @numbered_on.size
     def last_writer = @numbered_on.last
+
     def writer_changes
       writers = committed.select { |transaction| transaction.appends.any? }.sort_by(&:ended).map(&:member)
       writers.each_cons(2).count { |before, after| before != after }
@@ -65,6 +70,7 @@ module Chaos
     def rows(statement)
       result = @lab.sql(@lab.members.first, "SET wsrep_sync_wait = 1; #{statement}", limit: 60)
       raise Lab::Error, "#{statement}: #{result}" unless result.ok?
+
       result.out.lines(chomp: true).map { |line| line.split("\t") }
     end
 
@@ -74,7 +80,8 @@ module Chaos
         until @stopping
           begin
             session = Lab::Connection.new(@lab, address, user: 'chaos', password: PASSWORD, timeout: QUERY_TIMEOUT)
-            member, = session.query("SET SESSION TRANSACTION ISOLATION LEVEL #{isolation}", "SELECT #{Lab::MEMBER_NAME}").first
+            member, = session
+              .query("SET SESSION TRANSACTION ISOLATION LEVEL #{isolation}", "SELECT #{Lab::MEMBER_NAME}").first
             yield session, member until @stopping
           rescue Lab::Connection::Lost => e
             @errors[e.message] += 1
@@ -88,13 +95,15 @@ module Chaos
 
     def append_and_read(session, member)
       first_key = [@history.size / TRANSACTIONS_PER_KEY, KEYS].min
-      transaction = Transaction.new(id: SecureRandom.hex(5), began: now, outcome: :aborted, member: member, reads: {}, appends: {})
+      transaction = Transaction.new(id: SecureRandom.hex(5), began: now, outcome: :aborted, member: member, reads: {},
+                                    appends: {})
       @history << transaction
       session.query('START TRANSACTION')
       [*first_key...first_key + ACTIVE_KEYS].sample(rand(1..3)).each do |key|
         if rand < 0.5
           next transaction.reads[key] = session.query("SELECT v FROM chaos.lists WHERE k = #{key}").dig(0, 0).split
         end
+
         transaction.appends[key] = transaction.id
         session.query("UPDATE chaos.lists SET v = CONCAT(v, ' #{transaction.id}') WHERE k = #{key}")
       end
@@ -105,12 +114,14 @@ module Chaos
     rescue Lab::Connection::Lost => e
       # A deadlock has rolled the transaction back, and the session is still usable.
       raise unless e.message == 'ERROR 1213'
+
       transaction.outcome = :aborted
     end
 
     def take_number(session, member, series)
       lock, unlock = MUTEXES.fetch(series)
       return unless session.query(*lock).dig(0, 0) == '1'
+
       last = session.query("SELECT COALESCE(MAX(n), 0) FROM chaos.numbers WHERE series = '#{series}'").dig(0, 0)
       session.query("INSERT INTO chaos.numbers (series, n) VALUES ('#{series}', #{Integer(last) + 1})", *unlock)
       @numbered_on << member

@@ -11,8 +11,8 @@ module Chaos
   class TriggeredFault
     # Galera's log line for each trigger.
     TRIGGERS = { 'connects' => /gcomm: connecting to group/, 'finds-peer' => /declaring \S+ at \S+ stable/,
-                'is-primary' => /New COMPONENT: primary = yes/, 'requests-state' => /State transfer required/,
-                'donates' => %r{-> DONOR/DESYNCED}, 'joined' => /-> JOINED/ }.freeze
+                 'is-primary' => /New COMPONENT: primary = yes/, 'requests-state' => /State transfer required/,
+                 'donates' => %r{-> DONOR/DESYNCED}, 'joined' => /-> JOINED/ }.freeze
     VICTIMS = %w[itself next others].freeze
     VARIANTS = TRIGGERS.keys.product(VICTIMS).map { |variant| variant.join(':') }.freeze
     # The log that contains each event of an eviction.
@@ -20,7 +20,8 @@ module Chaos
                         'eviction.applied' => Lab::LogTail::AGENT }.freeze
     EVICTION_VARIANTS = [
       *%w[mariadbd.crashed].product(%w[itself:galera-start next:galera-agent next:mariadbd others:mariadbd]),
-      *%w[eviction.prepared eviction.applied].product(%w[itself:galera-agent itself:mariadbd others:galera-agent others:galera-start all:mariadbd])
+      *%w[eviction.prepared eviction.applied].product(%w[itself:galera-agent itself:mariadbd others:galera-agent
+                                                         others:galera-start all:mariadbd])
     ].map { |variant| variant.join(':') }.freeze
 
     def initialize(lab, variant)
@@ -38,6 +39,7 @@ module Chaos
       deadline = Time.now + seconds
       sleep interval until (first = @logs.index { |log| log.read.match?(@line) }) || Time.now > deadline
       return "no member logged the trigger #{@trigger}" unless first
+
       itself, *others = @vms.rotate(first)
       groups = { 'itself' => [itself], 'next' => others.take(1), 'others' => others, 'all' => @vms }
       victims = groups.fetch(@victim).select(&:up?)

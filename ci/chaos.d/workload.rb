@@ -56,9 +56,11 @@ module Chaos
                     'CREATE TABLE chaos.accounts (id INT PRIMARY KEY, balance INT)',
                     'CREATE TABLE chaos.transfers (id VARCHAR(32) PRIMARY KEY, payer INT, payee INT, amount INT)',
                     'CREATE TABLE chaos.bulk (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(64))',
-                    "INSERT INTO chaos.accounts VALUES #{(0...ACCOUNTS).map { |i| "(#{i}, #{INITIAL_BALANCE})" }.join(', ')}"]
+                    'INSERT INTO chaos.accounts ' \
+                    "VALUES #{(0...ACCOUNTS).map { |i| "(#{i}, #{INITIAL_BALANCE})" }.join(', ')}"]
       result = lab.sql(lab.members.first, statements.join('; '))
       raise Lab::Error, "cannot create the tables: #{result}" unless result.ok?
+
       # Wait until every member has applied the statements.
       lab.members.each { |m| lab.sql(m, 'SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM chaos.accounts') }
     end
@@ -92,7 +94,8 @@ module Chaos
 
     def start_missing_clients
       @lab.members.each do |member|
-        @clients[member] ||= [client { writer(member) }, client { reader(member, false) }, client { reader(member, true) }]
+        @clients[member] ||= [client { writer(member) }, client { reader(member, false) },
+                              client { reader(member, true) }]
       end
       on_connect = method(:check_read_your_writes)
       @lab.instances_with_job('proxy').each do |proxy|
@@ -136,6 +139,7 @@ module Chaos
       with_session(instance, on_connect: on_connect) do |session, member|
         # A standby would refuse the write, and reconnecting costs a TLS handshake.
         next sleep(RECONNECT_DELAY) if @lab.members.include?(instance) && session.query('SELECT @@read_only') == [['1']]
+
         write = Ledger::Write.new(writer: writer_name(instance), number: @numbers[instance] += 1, member: member)
         location = write.number % 4 == 0 ? transfer(session, write) : insert(session, write)
         @last_write[instance] = [write, location]
@@ -155,8 +159,8 @@ module Chaos
       amount = 1 + rand(9)
       payer, payee = (0...ACCOUNTS).to_a.sample(2)
       session.query('START TRANSACTION', "UPDATE chaos.accounts SET balance = balance - #{amount} WHERE id = #{payer}",
-                  "UPDATE chaos.accounts SET balance = balance + #{amount} WHERE id = #{payee}",
-                  "INSERT INTO chaos.transfers VALUES ('#{write.id}', #{payer}, #{payee}, #{amount})", 'COMMIT')
+                    "UPDATE chaos.accounts SET balance = balance + #{amount} WHERE id = #{payee}",
+                    "INSERT INTO chaos.transfers VALUES ('#{write.id}', #{payer}, #{payee}, #{amount})", 'COMMIT')
       write.at = Time.now
       @ledger.transfers << write
       "chaos.transfers WHERE id = '#{write.id}'"
@@ -166,7 +170,9 @@ module Chaos
     def check_read_your_writes(session, proxy)
       write, location = @last_write[proxy]
       return unless write
-      count, member = session.query('SET SESSION wsrep_sync_wait = 0', "SELECT COUNT(*), #{Lab::MEMBER_NAME} FROM #{location}").first
+
+      count, member = session
+        .query('SET SESSION wsrep_sync_wait = 0', "SELECT COUNT(*), #{Lab::MEMBER_NAME} FROM #{location}").first
       violation('stale', proxy, "after a reconnect, #{member} has no row in #{location}", write) if count.to_i.zero?
       @ledger.reconnect_reads += 1
     end
@@ -178,17 +184,22 @@ module Chaos
       seen = Hash.new(0)
       with_session(instance) do |session|
         known = causal ? @ledger.newest.dup : {}
-        rows = session.query("SET SESSION wsrep_sync_wait = #{causal ? 1 : 0}", 'SELECT writer, MAX(n) FROM chaos.entries GROUP BY writer',
-                           "SELECT 'sum', SUM(balance) FROM chaos.accounts").to_h
+        rows = session.query("SET SESSION wsrep_sync_wait = #{causal ? 1 : 0}",
+                             'SELECT writer, MAX(n) FROM chaos.entries GROUP BY writer',
+                             "SELECT 'sum', SUM(balance) FROM chaos.accounts").to_h
         sum = rows.delete('sum').to_i
-        violation('sum', instance, "#{sum} instead of #{ACCOUNTS * INITIAL_BALANCE}") if sum != ACCOUNTS * INITIAL_BALANCE
+        if sum != ACCOUNTS * INITIAL_BALANCE
+          violation('sum', instance, "#{sum} instead of #{ACCOUNTS * INITIAL_BALANCE}")
+        end
         found = rows.transform_values(&:to_i)
         found.default = 0
         seen.each do |writer, number|
           violation('monotonic', instance, "#{writer} #{found[writer]} after #{number}") if found[writer] < number
         end
         known.each do |writer, write|
-          violation('causal', instance, "#{writer} #{found[writer]} after #{write.number}", write) if found[writer] < write.number
+          if found[writer] < write.number
+            violation('causal', instance, "#{writer} #{found[writer]} after #{write.number}", write)
+          end
         end
         seen.merge!(found)
         @ledger.reads += 1

@@ -1,7 +1,8 @@
 # frozen_string_literal: true
 
 module Chaos
-  # The schedules of `--transactions`: faults that move the writer role, or hit a member while it moves. None discards data.
+  # The schedules of `--transactions`: faults that move the writer role, or hit a member while it moves. None discards
+  # data.
   module WriterFaults
     # fault => [weight, variants, duration in seconds]
     MOVES = { 'move' => [10, %w[next next killed], 0],
@@ -12,20 +13,24 @@ module Chaos
               'power' => [1, nil, 1..3],
               'freeze' => [2, ['mariadbd', "'mariadbd|galera-agent'"], 6..9],
               'split' => [3, %w[all group], 6..10] }.freeze
-    DISTURBANCES = { 'kill' => [3, %w[galera-agent], 0], 'freeze' => [2, %w[galera-agent], 2..12], 'table-lock' => [4, nil, 3..8],
+    DISTURBANCES = { 'kill' => [3, %w[galera-agent], 0], 'freeze' => [2, %w[galera-agent], 2..12],
+                     'table-lock' => [4, nil, 3..8],
                      'proxy-link' => [6, %w[peer one one-and-peer cross both], 3..24] }.freeze
 
     STALL_KINDS = %w[table_lock global_read_lock import_deadlock applier_deadlock crash_rollback full_disk hung_disk
                      small_mtu].freeze
     STALLS = { 'stall' => [1, STALL_KINDS, 25..35] }.freeze
 
-    # The schedules of `--stalls`: a member blocks the others, and another fault strikes at about the time when it leaves.
+    # The schedules of `--stalls`: a member blocks the others, and another fault strikes at about the time when it
+    # leaves.
     def self.draw_stall(seed)
       random = Random.new(seed)
       target = -> { %w[writer standby].sample(random: random) }
       stall = item(random, STALLS, 1, target.call)
       stall.on = ['standby'] if %w[applier_deadlock small_mtu].include?(stall.how)
-      Schedule.new([stall, item(random, MOVES.slice('move', 'kill', 'split').merge(DISTURBANCES.except('kill')), random.rand(10..28), target.call),
+      Schedule.new([stall,
+                    item(random, MOVES.slice('move', 'kill', 'split').merge(DISTURBANCES.except('kill')),
+                         random.rand(10..28), target.call),
                     item(random, DISTURBANCES.slice('kill'), random.rand(17..35), target.call)])
     end
 
@@ -44,19 +49,22 @@ module Chaos
     # Returns DDL that fails on one member, at any time during the moves.
     def self.one_sided_ddl(random)
       target = %w[writer writer standby].sample(random: random)
-      Schedule::Item.new(at: random.rand(2..36), fault: 'one-sided-ddl', on: [target], how: target == 'writer' ? 'timeout' : 'file', for: 0)
+      Schedule::Item.new(at: random.rand(2..36), fault: 'one-sided-ddl', on: [target],
+                         how: target == 'writer' ? 'timeout' : 'file', for: 0)
     end
 
     def self.item(random, kinds, at, target)
       fault = kinds.flat_map { |name, (weight)| [name] * weight }.sample(random: random)
       _, variants, seconds = kinds.fetch(fault)
-      Schedule::Item.new(at: at, fault: fault, on: [target], how: variants&.sample(random: random), for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
+      Schedule::Item.new(at: at, fault: fault, on: [target], how: variants&.sample(random: random),
+                         for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
     end
 
     # Replaces the target `writer`, `standby` or `last standby` with the index that such a member has now.
     def self.aim(item, lab, writer)
       index = lab.members.index(writer) || 0
-      targets = { 'writer' => index, 'standby' => (index + 1) % lab.members.size, 'last standby' => (lab.members.each_index.to_a - [index]).last }
+      targets = { 'writer' => index, 'standby' => (index + 1) % lab.members.size,
+                  'last standby' => (lab.members.each_index.to_a - [index]).last }
       item.dup.tap { |aimed| aimed.on = item.on.map { |target| targets.fetch(target, target) } }
     end
   end

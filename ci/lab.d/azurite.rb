@@ -19,7 +19,10 @@ class Lab
 
     def self.install
       return if File.exist?(PROGRAM)
-      Lab.run!(*%W[npm install --prefix #{PREFIX} --ignore-scripts --no-package-lock --no-audit --no-fund azurite@#{VERSION}])
+
+      Lab.run!(
+        *%W[npm install --prefix #{PREFIX} --ignore-scripts --no-package-lock --no-audit --no-fund azurite@#{VERSION}]
+      )
     end
 
     def initialize(lab)
@@ -31,15 +34,20 @@ class Lab
       FileUtils.mkdir_p(@dir)
       ServerCertificate.create(@dir, "IP:#{@address}")
       # `Lab#down` finds the process by its last argument.
-      options = %W[--blobHost #{@address} --blobPort #{PORT} --cert tls.pem --key tls.key --disableTelemetry --location #{@dir}/data]
-      Process.detach(Process.spawn({ 'AZURITE_ACCOUNTS' => "#{ACCOUNT}:#{KEY}" }, 'ip', 'netns', 'exec', @namespace, PROGRAM, *options,
+      options = %W[--blobHost #{@address} --blobPort #{PORT} --cert tls.pem --key tls.key --disableTelemetry --location
+                   #{@dir}/data]
+      Process.detach(Process.spawn({ 'AZURITE_ACCOUNTS' => "#{ACCOUNT}:#{KEY}" }, 'ip', 'netns', 'exec', @namespace,
+                                   PROGRAM, *options,
                                    chdir: @dir, in: File::NULL, %i[out err] => File.join(@dir, 'log')))
       request('PUT', { restype: 'container' }, *%w[--retry 120 --retry-delay 1 --retry-connrefused])
       self
     end
 
     # The value for the backup job's `azure` property.
-    def properties = { 'account' => ACCOUNT, 'container' => CONTAINER, 'account_key' => KEY, 'endpoint' => url, 'ca' => File.read(File.join(@dir, 'ca.pem')) }
+    def properties
+      { 'account' => ACCOUNT, 'container' => CONTAINER, 'account_key' => KEY, 'endpoint' => url,
+        'ca' => File.read(File.join(@dir, 'ca.pem')) }
+    end
 
     def keys = request('GET', { comp: 'list', restype: 'container' }).scan(%r{<Name>(.*?)</Name>}).flatten
 

@@ -46,6 +46,7 @@ class Lab
       results = threads.map { |job, thread| [job, thread.value] }
       failed = results.reject { |_, r| r.ok? }
       return if failed.empty?
+
       output = "#{failed.map(&:last).join}#{recent_log_errors}"
       raise TaskError.new(scripts_failed(kind, failed.map(&:first), results.size), output)
     end
@@ -107,7 +108,9 @@ class Lab
 
     def services = monit_files.flat_map { |text| text.scan(/^check process (\S+)/).flatten }
 
-    def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, env: SCRIPT_ENV, limit: SCRIPT_TIMEOUT)
+    def errand(job, *arguments)
+      @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, env: SCRIPT_ENV, limit: SCRIPT_TIMEOUT)
+    end
 
     def script?(job, kind) = File.file?(@vm.path("#{File.readlink(@vm.vcap('jobs', job))}/bin/#{kind}"))
 
@@ -145,10 +148,12 @@ class Lab
     end
 
     def drain_job(job, job_change, total, resize)
-      env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}', 'BOSH_JOB_NEXT_STATE' => JSON.dump(persistent_disk: resize ? 2048 : 1024) }
+      env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}',
+              'BOSH_JOB_NEXT_STATE' => JSON.dump(persistent_disk: resize ? 2048 : 1024) }
       arguments = [job_change, 'hash_unchanged']
       loop do
-        result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: SCRIPT_ENV.merge(env), limit: SCRIPT_TIMEOUT)
+        result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: SCRIPT_ENV.merge(env),
+                          limit: SCRIPT_TIMEOUT)
         unless result.out.strip.match?(/\A[+-]?\d+\z/)
           reason = "stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}"
           raise TaskError.new(scripts_failed('drain', [job], total), reason)
@@ -156,6 +161,7 @@ class Lab
         seconds = result.out.to_i
         sleep seconds.abs
         return result.out unless seconds.negative?
+
         arguments, env = %w[job_check_status hash_unchanged], env.slice('BOSH_JOB_STATE')
       end
     end
@@ -179,6 +185,7 @@ class Lab
       # Same priority as on a stemcell.
       started = @vm.exec('nice', '-n', '-10', *MONIT, env: { 'PATH' => Vm::PATH })
       raise Error, "#{@vm.name}: monit failed to start: #{started}" unless started.ok?
+
       Lab.wait("#{@vm.name}: monit to answer", 10) { monit('-B', 'summary').ok? }
     end
 

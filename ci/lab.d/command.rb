@@ -6,8 +6,8 @@ require 'open3'
 class Lab
   class Error < StandardError; end
 
-  # A failed BOSH task. `task_output` is all that the BOSH CLI shows. The message adds what an operator would have to look
-  # up on the VM.
+  # A failed BOSH task. `task_output` is all that the BOSH CLI shows. The message adds what an operator would have to
+  # look up on the VM.
   class TaskError < Error
     attr_reader :task_output
 
@@ -32,6 +32,7 @@ class Lab
   def self.run!(*command, **options)
     output, status = Open3.capture2e(*command, **options)
     raise Error, "#{command.join(' ')}: #{output.strip}" unless status.success?
+
     output
   end
 
@@ -44,6 +45,7 @@ class Lab
       started = now.call
       found = yield and return found
       raise Error, "timed out after #{limit} s waiting for #{what}" if now.call > deadline
+
       # A slow poll suggests a busy host, so back off. The cap is for blocks that are slow because they do real work.
       sleep [pause, [3 * (now.call - started), 1].min].max
     end

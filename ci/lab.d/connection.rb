@@ -12,14 +12,17 @@ class Lab
     # The connection failed or timed out. The statement may or may not have been executed.
     class Lost < StandardError; end
     # setns(2) affects only the calling thread.
-    SETNS = Fiddle::Function.new(Fiddle::Handle::DEFAULT['setns'], [Fiddle::TYPE_INT, Fiddle::TYPE_INT], Fiddle::TYPE_INT)
+    SETNS = Fiddle::Function.new(Fiddle::Handle::DEFAULT['setns'], [Fiddle::TYPE_INT, Fiddle::TYPE_INT],
+                                 Fiddle::TYPE_INT)
 
     # `timeout` is the read and write timeout in seconds. After a timeout the connection is unusable. The connection
     # uses TLS if the manifest requires it.
     def initialize(lab, address, user:, password:, timeout:, port: 3306, connect_timeout: 4)
       @client = Connection.in_namespace("/run/netns/#{lab.client_namespace}") do
-        Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: connect_timeout,
-                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false, **tls_options(lab.client_ca))
+        Mysql2::Client.new(host: address, port: port, username: user, password: password,
+                           connect_timeout: connect_timeout,
+                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false,
+                           **tls_options(lab.client_ca))
       end
     rescue Mysql2::Error => e
       raise Lost, summarize(e)
@@ -54,8 +57,8 @@ class Lab
 
     private
 
-    # Since version 3.4, Connector/C cannot check the CA without the host name. The lab connects to IP addresses, which no
-    # certificate names, so with that version it only encrypts.
+    # Since version 3.4, Connector/C cannot check the CA without the host name. The lab connects to IP addresses, which
+    # no certificate names, so with that version it only encrypts.
     def tls_options(ca) = ca && Mysql2::Client.info[:id] >= 30_400 ? { ssl_mode: :required } : { sslca: ca }
 
     # Returns a short message that can be tallied. Codes below 2000 come from the server; the client library's messages

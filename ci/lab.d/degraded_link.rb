@@ -8,7 +8,8 @@ class Lab
   #
   #   VM - port - link bridge - inner tap - vde_switch - wirefilter - outer tap - br0
   class DegradedLink
-    # Degrades the links of `instances` while the block runs. The settings describe the one-way path between two of them.
+    # Degrades the links of `instances` while the block runs. The settings describe the one-way path between two of
+    # them.
     def self.between(lab, instances, delay_ms:, jitter_ms:, loss_percent:)
       links = instances.map { |instance| new(lab, instance) }
       # A packet is delayed on the sender's and the receiver's link, but can be dropped only on the receiver's.
@@ -35,7 +36,9 @@ class Lab
       Lab.wait('vde_switch to listen', 10) { File.socket?("#{@socket}/ctl") }
       start_process(%W[wirefilter -v #{@socket}:tap://#{@outer} -d #{delay_ms}+#{jitter_ms}])
       # Move the port last, so that the VM stays connected.
-      Lab.wait('the taps to forward', 10) { [@inner, @outer].all? { |tap| ip("-d link show #{tap}").include?('state forwarding') } }
+      Lab.wait('the taps to forward', 10) do
+        [@inner, @outer].all? { |tap| ip("-d link show #{tap}").include?('state forwarding') }
+      end
       ip("link set #{@port} master #{@bridge}")
     end
 

@@ -10,17 +10,21 @@ class Lab
   class Director
     # The BOSH_*_NEXT_STATE variables that pre-stop receives, by the reason for the stop.
     NEXT_STATE_ENV = { update: %w[keep keep keep], stop: %w[keep keep keep], migrate_disk: %w[keep keep keep],
-                       recreate: %w[delete keep keep], scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
-                     .transform_values { |states| %w[VM INSTANCE DEPLOYMENT].map { |n| "BOSH_#{n}_NEXT_STATE" }.zip(states).to_h }.freeze
+                       recreate: %w[delete keep keep], scale_in: %w[delete delete keep],
+                       delete: %w[delete delete delete] }
+      .transform_values do |states|
+      %w[VM INSTANCE DEPLOYMENT].map { |n| "BOSH_#{n}_NEXT_STATE" }.zip(states).to_h
+    end.freeze
 
     def initialize(lab, state)
       @lab, @state = lab, state
       file = state['manifest'] || File.join(lab.release, 'templates', 'deployment.yml')
-      @manifest = Manifest.new(file, ops: state['ops'] + lab.series.ops, variables_file: File.join(lab.dir, 'variables.yml'))
+      @manifest = Manifest.new(file, ops: state['ops'] + lab.series.ops,
+                               variables_file: File.join(lab.dir, 'variables.yml'))
     end
 
-    # Runs a deploy in the director's order: deletes the instances of removed groups, creates all new VMs, and then, group
-    # by group, deletes obsolete instances and updates the others. See Lab#deploy for the options.
+    # Runs a deploy in the director's order: deletes the instances of removed groups, creates all new VMs, and then,
+    # group by group, deletes obsolete instances and updates the others. See Lab#deploy for the options.
     def deploy(start:, force:, first:, recreate:, move:, skip_drain:)
       refuse_undeclared_properties
       rename_migrated_instances
@@ -36,7 +40,8 @@ class Lab
         obsolete.fetch(group, []).each_slice(max_in_flight) { |vms| delete_instances(vms, reason: :scale_in) }
         update_batches(group).each do |batch|
           each_vm(batch.first(remaining), batch.size > 1) do |instance|
-            update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']), start: start, force: force, recreate: recreate, skip_drain: skip_drain)
+            update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']),
+                   start: start, force: force, recreate: recreate, skip_drain: skip_drain)
           end
           return if (remaining -= batch.size).negative?
         end
@@ -49,7 +54,9 @@ class Lab
       # The director creates all missing VMs before it starts the first instance.
       created = vms.reject(&:up?)
       each_vm(created, true, &:boot)
-      each_vm(vms, parallel) { |vm| start_instance(vm, rendered: created.include?(vm) ? render(vm.instance) : nil, await: await) }
+      each_vm(vms, parallel) do |vm|
+        start_instance(vm, rendered: created.include?(vm) ? render(vm.instance) : nil, await: await)
+      end
       post_deploy(vms) if await
     end
 
@@ -162,7 +169,9 @@ class Lab
       end.to_h
       @state['instances'] = @state['instances'].map do |i|
         group = targets[i['group']] or next i
-        { 'first_name' => i['name'], 'dns_group' => i['group'] }.merge(i, 'group' => group, 'name' => "#{group}/#{i['index']}")
+        { 'first_name' => i['name'], 'dns_group' => i['group'] }.merge(
+          i, 'group' => group, 'name' => "#{group}/#{i['index']}"
+        )
       end
       change_instances { @state['instances'] } if targets.any?
     end
@@ -180,6 +189,7 @@ class Lab
       @manifest.groups.flat_map do |group|
         has_members = group['jobs'].any? { |job| job['name'] == 'mariadb' }
         next placement.instances(group, group.fetch('instances')) unless has_members
+
         placement.instances(group, @state['nodes'] || group.fetch('instances'), disk: @state['disk'])
       end
     end
@@ -191,7 +201,9 @@ class Lab
       missing = instances.map { |i| @lab.vm(i['name']) }.reject { |vm| vm.up? || vm.stopped? }
       each_vm(missing, true, &:boot)
       # With create-swap-delete, each replacement VM exists from now on, and refuses connections until the swap.
-      instances.filter_map { |i| i['next_number'] }.each { |number| @lab.connect_idle_vm(number) } if create_swap_delete?
+      if create_swap_delete?
+        instances.filter_map { |i| i['next_number'] }.each { |number| @lab.connect_idle_vm(number) }
+      end
       missing.map(&:name)
     end
 
@@ -199,17 +211,21 @@ class Lab
     def update(instance, rendered, created:, start:, force:, recreate:, skip_drain:)
       vm = @lab.vm(instance['name'])
       return if vm.stopped? && !vm.up?
+
       recreate = !created && (recreate || instance.key?('next_number'))
       agent = BoshAgent.new(vm)
       migrate = vm.disk_size != instance['disk'] && !vm.disk_size.nil?
       is_requested = force || recreate || migrate
       return if !is_requested && agent.applied?(rendered) && @lab.packages_current?(vm) && agent.running?
+
       stopped = vm.stopped?
       stop_reason = (:recreate if recreate) || (migrate ? :migrate_disk : :update)
       stop_instance(vm, reason: stop_reason, skip_drain: skip_drain) unless created || stopped
       vm.migrate_disk(instance['disk']) if migrate
       vm = replace_vm(vm) if recreate || instance.key?('next_number')
-      change_instances { |saved| saved.map { |i| i['name'] == vm.name ? i.except('dns_group') : i } } if instance.key?('dns_group')
+      if instance.key?('dns_group')
+        change_instances { |saved| saved.map { |i| i['name'] == vm.name ? i.except('dns_group') : i } }
+      end
       @lab.update_packages(vm)
       BoshAgent.new(vm).apply(rendered)
       start_instance(vm, rendered: nil) if start && !stopped
@@ -225,11 +241,14 @@ class Lab
     def forget(vm) = change_instances { |saved| saved.reject { |i| i['name'] == vm.name } }
 
     # Saves each step, so that the state is correct after a deploy that fails halfway.
-    def change_instances(&change) = @lab.change_instances { |saved| change.call(saved).tap { |changed| @lab.dns.publish(dns_records(changed)) } }
+    def change_instances(&change)
+      @lab.change_instances { |saved| change.call(saved).tap { |changed| @lab.dns.publish(dns_records(changed)) } }
+    end
 
     def dns_records(current)
       # BOSH DNS always has these records. The lab starts its server only once a deployment needs it.
       return [] unless @manifest.dns_addresses? || @manifest.aliases.any? || @lab.dns.running?
+
       current.flat_map do |instance|
         own_name = Dns.name_of(instance.merge('group' => instance['dns_group'] || instance['group']))
         [own_name, *@manifest.aliases[instance['group']]].map { |name| [name, Network.address(instance['number'])] }
@@ -242,6 +261,7 @@ class Lab
 
     def each_vm(vms, parallel, &block)
       return vms.each(&block) unless parallel
+
       # Let every thread finish before raising the first error.
       threads = vms.map { |v| Thread.new { block.call(v) }.tap { |thread| thread.report_on_exception = false } }
       threads.each { |t| t.join rescue nil }
@@ -262,8 +282,9 @@ class Lab
 
     def spec(instance)
       instance.slice('deployment', 'index', 'bootstrap', 'id', 'az')
-              .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] }, 'address' => address(instance), 'ip' => ip(instance),
-                     'networks' => {}, 'persistent_disk' => instance['disk'] || @state['declared_disk'])
+        .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] },
+               'address' => address(instance), 'ip' => ip(instance),
+               'networks' => {}, 'persistent_disk' => instance['disk'] || @state['declared_disk'])
     end
 
     # Resolves the links that a job consumes. A link carries only the properties that its provider declares.
@@ -278,7 +299,8 @@ class Lab
           declared = provider.provides[name] or next
           shared = provider.shared(declared, properties(job))
           members = in_update_order(group['name']).map do |i|
-            i.slice('index', 'id', 'az', 'bootstrap').merge('name' => i['group'], 'address' => address(i), 'properties' => shared)
+            i.slice('index', 'id', 'az', 'bootstrap').merge('name' => i['group'], 'address' => address(i),
+                                                            'properties' => shared)
           end
           return { 'instances' => members, 'properties' => shared }
         end

@@ -19,7 +19,8 @@ class Lab
       ssh-keygen -q -t ed25519 -N '' -f /run/host_key
       "$0" -f /dev/null -h /run/host_key -o AuthorizedKeysFile=/run/%u.pub -o PasswordAuthentication=no
     SHELL
-    ADD_USER = 'useradd --no-log-init -M -d / -p "*" -s /bin/bash -G bosh_sudoers "$0"; echo "$1" >"/run/$0.pub"; cat /run/host_key.pub'
+    ADD_USER = 'useradd --no-log-init -M -d / -p "*" -s /bin/bash -G bosh_sudoers "$0"; echo "$1" >"/run/$0.pub"; ' \
+               'cat /run/host_key.pub'
 
     def initialize(lab)
       @lab = lab
@@ -28,14 +29,20 @@ class Lab
       @certificate = File.join(lab.dir, 'director.pem')
     end
 
-    def options = %W[--target https://127.0.0.1:25555 --ca-cert #{@certificate} --username any --password any --deployment #{instances.first['deployment']}]
+    def options
+      %W[--target https://127.0.0.1:25555 --ca-cert #{@certificate} --username any --password any --deployment
+         #{instances.first['deployment']}]
+    end
 
     def start
       instances.each { |i| shell(i, START_SSHD, ENV.fetch('SSHD', '/usr/sbin/sshd')) }
-      Lab.run!(*%W[openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=director -addext subjectAltName=IP:127.0.0.1 -keyout #{@key} -out #{@certificate}])
+      Lab.run!(*%W[openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=director -addext subjectAltName=IP:127.0.0.1
+                   -keyout #{@key} -out #{@certificate}])
       server = Connection.in_namespace("/run/netns/#{@lab.client_namespace}") do
-        WEBrick::HTTPServer.new(BindAddress: '127.0.0.1', Port: 25_555, AccessLog: [], Logger: WEBrick::Log.new(nil, WEBrick::Log::ERROR), SSLEnable: true,
-                                SSLCertificate: OpenSSL::X509::Certificate.new(File.read(@certificate)), SSLPrivateKey: OpenSSL::PKey.read(File.read(@key)))
+        WEBrick::HTTPServer.new(BindAddress: '127.0.0.1', Port: 25_555, AccessLog: [],
+                                Logger: WEBrick::Log.new(nil, WEBrick::Log::ERROR), SSLEnable: true,
+                                SSLCertificate: OpenSSL::X509::Certificate.new(File.read(@certificate)),
+                                SSLPrivateKey: OpenSSL::PKey.read(File.read(@key)))
       end
       server.mount_proc('/') { |request, response| response.body = respond_to_request(request) }
       Thread.new { server.start }
@@ -45,14 +52,17 @@ class Lab
     private
 
     def instances = @lab.vms.map(&:instance)
+
     def shell(instance, *script)
       result = @lab.exec(instance['name'], 'sh', '-ec', *script)
       result.ok? ? result.out : raise(Error, result.to_s)
     end
 
     def describe_vm(instance)
-      instance.slice('id', 'index', 'bootstrap').merge(job_name: instance['group'], ips: [@lab.address(instance['name'])])
+      instance.slice('id', 'index', 'bootstrap').merge(job_name: instance['group'],
+                                                       ips: [@lab.address(instance['name'])])
     end
+
     def task(result) = { id: @results.push(result).size - 1 }.to_json
 
     def respond_to_request(request)

@@ -9,11 +9,14 @@ class Lab
     def initialize(dir, network) = (@dir, @network = dir, network)
 
     # The name that BOSH DNS gives an instance.
-    def self.name_of(instance) = [instance['id'], instance['group'], 'default', instance['deployment'], 'bosh'].join('.')
+    def self.name_of(instance)
+      [instance['id'], instance['group'], 'default', instance['deployment'], 'bosh'].join('.')
+    end
 
     # Replaces all records with the given pairs of name and IP address. Starts the server for the first record.
     def publish(records)
       return if records.empty? && !pid
+
       File.write(file('hosts.new'), records.map { |name, ip| "#{ip} #{name}\n" }.join)
       File.rename(file('hosts.new'), file('hosts'))
       pid ? Process.kill('HUP', pid) : start
@@ -24,7 +27,8 @@ class Lab
 
     def start
       @network.build_switch_once
-      Lab.run!('ip', 'netns', 'exec', @network.switch, 'dnsmasq', '--conf-file=', '--no-resolv', '--no-hosts', '--local=/#/', '--user=root',
+      Lab.run!('ip', 'netns', 'exec', @network.switch, 'dnsmasq', '--conf-file=', '--no-resolv', '--no-hosts',
+               '--local=/#/', '--user=root',
                "--addn-hosts=#{file('hosts')}", "--pid-file=#{file('pid')}", "--log-facility=#{file('log')}")
     end
 

@@ -14,8 +14,10 @@ module JobTemplates
   # Returns the dotted paths of the properties in the tree `given` that are not among the `declared` ones.
   def self.undeclared(declared, given, path = [])
     return [] if declared.include?(path.join('.'))
+
     leads_to_property = path.empty? || declared.any? { |name| name.start_with?("#{path.join('.')}.") }
     return [path.join('.')] unless given.is_a?(Hash) && leads_to_property
+
     given.flat_map { |key, value| undeclared(declared, value, path + [key]) }
   end
 
@@ -24,6 +26,7 @@ module JobTemplates
     def else
       yield unless taken
     end
+
     def else_if_p(*names, &blk) = taken ? self : scope.if_p(*names, &blk)
     def else_if_link(name, &blk) = taken ? self : scope.if_link(name, &blk)
   end
@@ -37,12 +40,14 @@ module JobTemplates
       found = Array(names).map { |n| dig_dotted(lookup_root, n) }.find { |v| !v.nil? }
       return found unless found.nil?
       return fallback.first unless fallback.empty?
+
       raise MissingProperty, "Can't find property '#{Array(names)}'"
     end
 
     def if_p(*names)
       values = names.map { |n| dig_dotted(lookup_root, n) }
       return Branch.new(self, false) if values.any?(&:nil?)
+
       yield(*values)
       Branch.new(self, true)
     end
@@ -52,6 +57,7 @@ module JobTemplates
     include Lookup
     FIELDS = %w[name index id az address bootstrap properties].freeze
     attr_reader(*FIELDS)
+
     def initialize(hash) = FIELDS.each { |f| instance_variable_set("@#{f}", hash[f]) }
     def lookup_root = properties
   end
@@ -59,11 +65,13 @@ module JobTemplates
   class LinkView
     include Lookup
     attr_reader :instances, :properties
+
     def initialize(hash)
       @instances = hash['instances'].map { |i| Instance.new(i) }
       @properties = hash['properties']
       @address = hash['address']
     end
+
     def lookup_root = properties
     def address(**_criteria) = @address || raise(NotImplementedError, 'link.address needs a real director')
   end
@@ -71,14 +79,17 @@ module JobTemplates
   class Scope
     include Lookup
     attr_reader :name, :index, :spec, :properties, :raw_properties
+
     def initialize(spec, properties, links)
       @name, @index = spec.values_at('name', 'index')
       @raw_properties, @links = properties, links
       @properties, @spec = wrap(properties), wrap(spec.merge('properties' => properties, 'links' => links))
     end
+
     def lookup_root = raw_properties
     def get_binding = binding
     def link(name) = view(name) || raise(MissingLink, "Can't find link '#{name}'")
+
     def if_link(name)
       found = view(name) or return Branch.new(self, false)
       yield found
@@ -129,9 +140,12 @@ module JobTemplates
     def render(destination, properties: {}, links: {}, spec: {})
       unknown = links.keys - (@spec['consumes'] || []).map { |c| c['name'] }
       raise ArgumentError, "not consumed by this job: #{unknown}" unless unknown.empty?
+
       relative = destination == 'monit' ? 'monit' : File.join('templates', @spec['templates'].key(destination))
       source = File.join(@dir, relative)
-      erb = @compiled[source] ||= ERB.new(File.read(source), trim_mode: '-').tap { |template| template.filename = source }
+      erb = @compiled[source] ||= ERB.new(File.read(source), trim_mode: '-').tap do |template|
+        template.filename = source
+      end
       copy = Marshal.load(Marshal.dump([spec, effective(properties), links]))
       erb.result(Scope.new(*copy).get_binding)
     end

@@ -22,17 +22,22 @@ class Lab
   # Default size of a member's disk image. The image is sparse.
   DISK_MIB = 2048
   SOCKET = '/var/vcap/sys/run/mariadb/mysqld.sock'
-  # By default, the client negotiates TLS even on a Unix socket, which takes six times the CPU time of the rest of a call.
-  # Like `galera-ctl sql`, the session reads what the member has, also if it lags or has no quorum.
-  SOCKET_CLIENT = %W[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=#{SOCKET}
-                     --skip-ssl --connect-timeout=5 --batch --skip-column-names --init-command=SET\ wsrep_sync_wait=0].freeze
+  # By default, the client negotiates TLS even on a Unix socket, which takes six times the CPU time of the rest of a
+  # call. Like `galera-ctl sql`, the session reads what the member has, also if it lags or has no quorum.
+  SOCKET_CLIENT = %W[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap
+                     --socket=#{SOCKET}
+                     --skip-ssl --connect-timeout=5 --batch --skip-column-names
+                     --init-command=SET\ wsrep_sync_wait=0].freeze
   # An SQL expression for the instance that runs the statement, such as `mysql/0`.
   MEMBER_NAME = "REPLACE(@@wsrep_node_name, '-', '/')"
 
   attr_reader :name, :dir
 
   def initialize(name = ENV.fetch('LAB', 'lab'))
-    raise Error, "invalid lab name #{name.inspect}: use up to 8 lowercase letters, digits and hyphens" unless name.match?(/\A[a-z0-9-]{1,8}\z/)
+    unless name.match?(/\A[a-z0-9-]{1,8}\z/)
+      raise Error, "invalid lab name #{name.inspect}: use up to 8 lowercase letters, digits and hyphens"
+    end
+
     @name, @dir, @network = name, File.join(HOME, name), Network.new(name)
     @clients, @clients_mutex, @state_mutex = {}, Mutex.new, Mutex.new
   end
@@ -44,34 +49,43 @@ class Lab
   def self.set_up_and_build(tier, executables = %w[mariadb-galera])
     system(File.expand_path('../setup', __dir__), tier, out: :err) or abort "ci/setup #{tier} failed"
     return if ENV['LAB_PROFILE']
+
     # One at a time, like the BOSH packages, so that neither gets the other's dependency features.
-    executables.each { |name| system(*%W[cargo build --locked --release -p #{name}], chdir: RELEASE) or abort "cannot build #{name}" }
+    executables.each do |name|
+      system(*%W[cargo build --locked --release -p #{name}], chdir: RELEASE) or abort "cannot build #{name}"
+    end
   end
 
   # --- director: deployments -------------------------------------------------------------------------
 
   # `disk` is the size of each member's disk image in MiB. With `disk: nil`, the persistent disks are directories on the
-  # host, which have the host's speed and free space, but lose no unsynced write in `power_off`. The templates are then told the
-  # size `declared_disk`. `memory` is the MiB that the VMs report instead of the host's. It is not enforced.
-  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: DISK_MIB, declared_disk: 1024, memory: nil, deploy: true, series: Series.chosen.name, release: nil)
+  # host, which have the host's speed and free space, but lose no unsynced write in `power_off`. The templates are then
+  # told the size `declared_disk`. `memory` is the MiB that the VMs report instead of the host's. It is not enforced.
+  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: DISK_MIB, declared_disk: 1024, memory: nil,
+         deploy: true, series: Series.chosen.name, release: nil)
     raise Error, "lab #{name} already exists; remove it with `ci/lab down`" if File.exist?(state_file)
+
     # Lets the test runner remove this lab even if the spec is killed.
     File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
     FileUtils.mkdir_p(dir)
-    save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'declared_disk' => declared_disk,
+    save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk,
+         'declared_disk' => declared_disk,
          'series' => series, 'release' => release, 'instances' => [])
     deploy(start: deploy, memory: memory)
   end
 
   # Like `bosh deploy`: updates the instances that changed, or all with `force`. `first: N` simulates a deploy cancelled
   # after N instances. `recreate` replaces every VM, as a new stemcell does. `move` names instances that get another IP
-  # address, as after a change of `static_ips` or of the network. `disk: MIB` migrates each member's disk image to that size.
-  # `skip_drain` applies to the instances that are updated. `memory` applies to the VMs that boot from now on.
-  def deploy(start: true, force: false, first: nil, recreate: false, move: [], skip_drain: false, memory: nil, **changes)
+  # address, as after a change of `static_ips` or of the network. `disk: MIB` migrates each member's disk image to that
+  # size. `skip_drain` applies to the instances that are updated. `memory` applies to the VMs that boot from now on.
+  def deploy(start: true, force: false, first: nil, recreate: false, move: [], skip_drain: false, memory: nil,
+             **changes)
     raise Error, 'cannot resize the disks: the lab was created without disk images' if changes[:disk] && !state['disk']
+
     save(state.merge(changes.transform_keys(&:to_s)))
     File.write(File.join(dir, 'memory'), memory) if memory
-    director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name }, skip_drain: skip_drain)
+    director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name },
+                    skip_drain: skip_drain)
   end
 
   def start(only = nil, **options) = director.start(select_vms(only), **options)
@@ -108,10 +122,16 @@ class Lab
   def run_errand(job, instance: nil)
     on = select_vms(instance)
     stopped = on.select(&:stopped?).map(&:name)
-    raise TaskError, "Instance(s) '#{stopped.join(', ')}' is stopped, unable to run errand. Maybe start vm?" if stopped.any?
-    on.each { |v| raise TaskError, "#{v.name}: Timed out sending 'get_state' to instance after 45 seconds" unless v.up? }
+    if stopped.any?
+      raise TaskError, "Instance(s) '#{stopped.join(', ')}' is stopped, unable to run errand. Maybe start vm?"
+    end
+
+    on.each do |v|
+      raise TaskError, "#{v.name}: Timed out sending 'get_state' to instance after 45 seconds" unless v.up?
+    end
     on = on.select { |v| BoshAgent.new(v).jobs.include?(job) }
     raise Error, "no running instance has the job #{job}" if on.empty?
+
     on.map { |v| [v.name, Thread.new { BoshAgent.new(v).errand(job) }] }.to_h { |n, t| [n, t.value] }
   end
 
@@ -182,6 +202,7 @@ class Lab
   def vm(instance)
     found = state['instances'].find { |i| [i['name'], i['index'].to_s].include?(instance.to_s) }
     raise Error, "unknown instance #{instance}; expected one of #{instances.join(', ')}" unless found
+
     Vm.new(found, dir, @network)
   end
 
@@ -193,10 +214,12 @@ class Lab
   # Runs SQL as the local administrator over the socket. The output has tab-separated columns.
   def sql(instance, statement, limit: 30) = vm(instance).exec(*SOCKET_CLIENT, "--execute=#{statement}", limit: limit)
 
-  # Runs SQL like an application of the default manifest: as `admin`, through the proxies' DNS name, with a verified certificate.
+  # Runs SQL like an application of the default manifest: as `admin`, through the proxies' DNS name, with a verified
+  # certificate.
   def sql_through_proxies(statement)
     password = variable('admin_password') or raise Error, 'the manifest has no admin user'
-    client = %w[mariadb --no-defaults --host=sql.mariadb-galera.internal --user=admin --connect-timeout=5 --batch --skip-column-names
+    client = %w[mariadb --no-defaults --host=sql.mariadb-galera.internal --user=admin --connect-timeout=5 --batch
+                --skip-column-names
                 --ssl-ca=/var/vcap/jobs/mariadb/config/tls/server-ca.pem --ssl-verify-server-cert]
     from = members.find { |member| vm(member).up? } or raise Error, 'every member is powered off'
     exec(from, *client, "--execute=#{statement}", env: { 'MYSQL_PWD' => password }, limit: 30)
@@ -240,10 +263,12 @@ class Lab
     original = "#{folder}/#{name}"
     script = "#!/bin/bash\n#{commands}\nexec -a \"$0\" #{original} \"$@\"\n"
     # The SST scripts load wsrep_sst_common from their own directory.
-    mounts = "mkdir #{folder}; cd #{folder}; ln -s #{series.program('wsrep_sst_common')}; cat >before; chmod 755 . before; touch #{original}; " \
+    mounts = "mkdir #{folder}; cd #{folder}; ln -s #{series.program('wsrep_sst_common')}; cat >before; chmod 755 . " \
+             "before; touch #{original}; " \
              "mount --bind #{program} #{original}; mount --bind before #{program}"
     mounted = exec(instance, 'sh', '-ec', mounts, stdin: script)
     raise Error, "cannot wrap #{name} on #{vm(instance).name}: #{mounted}" unless mounted.ok?
+
     yield
   ensure
     exec(instance, 'umount', '--lazy', program) if vm(instance).up?
@@ -252,9 +277,11 @@ class Lab
   def status
     vms.map do |v|
       next [v.name, @network.address(v.instance['number']), 'off', '-', '-', '-'] unless v.up?
+
       states = BoshAgent.new(v).process_states.map { |service, state| "#{service}: #{state}" }.join(', ')
       health = health(v)
-      [v.name, @network.address(v.instance['number']), 'up', states, mariadbd(v.name) || '-', health[/\A[\w -]+/] || '-']
+      [v.name, @network.address(v.instance['number']), 'up', states, mariadbd(v.name) || '-',
+       health[/\A[\w -]+/] || '-']
     end
   end
 
@@ -272,6 +299,7 @@ class Lab
     FileUtils.mkdir_p(HOME)
     File.open(File.join(HOME, ".#{name}.lock"), File::CREAT | File::RDWR) do |lock|
       raise Error, "another command is changing lab #{name}" unless lock.flock(File::LOCK_EX | File::LOCK_NB)
+
       yield
     ensure
       File.unlink(lock.path) if File.exist?(lock.path)
@@ -300,10 +328,13 @@ class Lab
   end
 
   # A VM keeps the packages of its release until the director updates it.
-  def packages_current?(vm) = packages.names.all? { |name| File.readlink(vm.vcap('packages', name)) == File.join(packages_dir, name) }
+  def packages_current?(vm)
+    packages.names.all? { |name| File.readlink(vm.vcap('packages', name)) == File.join(packages_dir, name) }
+  end
 
   def update_packages(vm)
     return if packages_current?(vm)
+
     FileUtils.rm_rf(vm.vcap('packages'))
     link_packages(vm)
   end
@@ -339,7 +370,7 @@ class Lab
   def link_packages(vm)
     FileUtils.mkdir_p(vm.vcap('packages'))
     packages.names.each do |p|
-      link = vm.vcap("packages", p)
+      link = vm.vcap('packages', p)
       File.symlink(File.join(packages_dir, p), link) unless File.symlink?(link)
     end
   end
@@ -348,7 +379,8 @@ class Lab
   def kill_leftovers
     Dir['/proc/[0-9]*/cmdline'].each do |file|
       arguments = File.read(file).split("\0") rescue next
-      ours = arguments.include?(File.join(__dir__, 'init.sh')) || arguments.last&.end_with?('/ceph.conf', '/azurite/data')
+      ours = arguments.include?(File.join(__dir__, 'init.sh')) ||
+             arguments.last&.end_with?('/ceph.conf', '/azurite/data')
       Process.kill('KILL', file[/\d+/].to_i) if ours && arguments.any? { |w| w.start_with?("#{dir}/") }
     rescue Errno::ESRCH
       next

@@ -17,8 +17,10 @@ class Lab
     Acknowledged = Struct.new(:at, :by)
     Stats = Struct.new(:what, :acknowledged, :longest_gap, :errors, :members) do
       def to_s
-        format('%<what>s: %<acks>d writes acknowledged, longest interruption %<longest>.2f s, %<errors>d errors%<kinds>s, served by %<members>s',
-               what: what, acks: acknowledged, longest: longest_gap, errors: errors.size, members: members.join(', then '),
+        format('%<what>s: %<acks>d writes acknowledged, longest interruption %<longest>.2f s, ' \
+               '%<errors>d errors%<kinds>s, served by %<members>s',
+               what: what, acks: acknowledged, longest: longest_gap, errors: errors.size,
+               members: members.join(', then '),
                kinds: errors.empty? ? '' : " (#{errors.tally.map { |message, n| "#{n} x #{message}" }.join('; ')})")
       end
     end
@@ -29,8 +31,8 @@ class Lab
     WRITE_INTERVAL = 0.01
     CREATE_TABLE = 'CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
 
-    # `persistent: false` opens a new connection for each write. With several `instances`, each new connection goes to the
-    # next one, as with a DNS name that has several addresses.
+    # `persistent: false` opens a new connection for each write. With several `instances`, each new connection goes to
+    # the next one, as with a DNS name that has several addresses.
     def initialize(lab, instances, user:, password:, ledger:, port: 3306, persistent: true)
       @lab, @instances, @ledger, @persistent = lab, Array(instances), ledger, persistent
       @options = { port: port, user: user, password: password, timeout: WRITE_TIMEOUT }

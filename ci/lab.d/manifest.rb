@@ -40,13 +40,17 @@ class Lab
       raise Invalid, "#{path}: #{e.message}"
     end
 
-    # Applies a `replace` or `remove` operation with a path such as /instance_groups/name=mysql/jobs/-. As in the BOSH CLI,
-    # every step of the path must exist, except a step that ends in `?` and the steps after it.
+    # Applies a `replace` or `remove` operation with a path such as /instance_groups/name=mysql/jobs/-. As in the BOSH
+    # CLI, every step of the path must exist, except a step that ends in `?` and the steps after it.
     def apply(operation, file)
       steps = operation.fetch('path').split('/').drop(1)
       required = steps.take_while { |step| !step.end_with?('?') }.size
       steps = steps.map { |step| step.delete_suffix('?') }
-      operation['type'] == 'remove' ? remove(@tree, steps, required) : replace(@tree, steps, required, operation['value'])
+      if operation['type'] == 'remove'
+        remove(@tree, steps, required)
+      else
+        replace(@tree, steps, required, operation['value'])
+      end
     rescue KeyError, Invalid => e
       raise Invalid, "#{file}: #{operation['path']}: #{e.message}"
     end
@@ -54,15 +58,20 @@ class Lab
     # `required` is the number of leading steps that must exist.
     def replace(node, (step, *rest), required, value)
       return node << value if step == '-'
-      return node.insert(find(node, step.delete_suffix(':after'), required: true) + 1, value) if step.end_with?(':after')
+      if step.end_with?(':after')
+        return node.insert(find(node, step.delete_suffix(':after'), required: true) + 1, value)
+      end
+
       key = find(node, step, required: required.positive? || node.is_a?(Array)) || step
       return node[key] = value if rest.empty?
+
       replace(node[key] ||= rest.first == '-' ? [] : {}, rest, required - 1, value)
     end
 
     def remove(node, (step, *rest), required)
       key = find(node, step, required: required.positive?) or return
       return remove(node[key], rest, required - 1) if rest.any?
+
       node.is_a?(Array) ? node.delete_at(key) : node.delete(key)
     end
 
@@ -74,6 +83,7 @@ class Lab
 
     def index_of(list, step)
       return Integer(step) if step.match?(/\A-?\d+\z/)
+
       key, value = step.split('=', 2)
       list.index { |item| item[key] == value }
     end
@@ -119,7 +129,8 @@ class Lab
       signer = options['ca'] && @values.fetch(options['ca'])
       cert = unsigned_certificate(options, key, signer)
       cert.sign(signer ? OpenSSL::PKey.read(signer['private_key']) : key, OpenSSL::Digest.new('SHA256'))
-      { 'ca' => signer ? signer['certificate'] : cert.to_pem, 'certificate' => cert.to_pem, 'private_key' => key.to_pem }
+      { 'ca' => signer ? signer['certificate'] : cert.to_pem, 'certificate' => cert.to_pem,
+        'private_key' => key.to_pem }
     end
 
     def unsigned_certificate(options, key, signer)
@@ -143,6 +154,7 @@ class Lab
       add.call('subjectKeyIdentifier', 'hash')
       add.call('authorityKeyIdentifier', 'keyid:always')
       return add.call('basicConstraints', 'CA:TRUE', true) if options['is_ca']
+
       names = options.fetch('alternative_names', [options.fetch('common_name')])
       add.call('subjectAltName', names.map { |n| n.match?(/\A[\d.]+\z/) ? "IP:#{n}" : "DNS:#{n}" }.join(','))
       usages = options.fetch('extended_key_usage', ['server_auth'])

@@ -32,7 +32,8 @@ class Lab
       # Created from inside the switch namespace, to inherit its TCP hash table size (see `build_switch`).
       Lab.run!('nsenter', "--net=/run/netns/#{switch}", 'ip', 'netns', 'add', namespace(number))
       # Both ends of the veth pair are created inside their namespaces, so their names cannot collide on the host.
-      Lab.run!('ip', '-n', switch, 'link', 'add', "port#{number}", 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace(number))
+      Lab.run!('ip', '-n', switch, 'link', 'add', "port#{number}", 'type', 'veth', 'peer', 'name', 'eth0', 'netns',
+               namespace(number))
       Lab.run!('ip', '-n', switch, 'link', 'set', "port#{number}", 'master', 'br0', 'up')
       Lab.run!('ip', '-n', namespace(number), 'addr', 'add', "#{address(number)}/24", 'dev', 'eth0')
       Lab.run!('ip', '-n', namespace(number), 'link', 'set', 'lo', 'up')
@@ -45,7 +46,10 @@ class Lab
     # Drops packets from VM `from` as they arrive at VM `at`.
     def drop(from:, at:) = add_drop_rule("ip saddr #{address(from)}", at)
     def close(port, at:) = add_drop_rule("tcp dport #{port}", at)
-    def drop_randomly(percent, at:) = add_drop_rule("iifname eth0 numgen random mod 10000 < #{(percent * 100).round}", at)
+
+    def drop_randomly(percent, at:)
+      add_drop_rule("iifname eth0 numgen random mod 10000 < #{(percent * 100).round}", at)
+    end
 
     # Replaces the drop rules of VM `at` in one transaction, so that no packet passes in between.
     def drop_only(from:, at:)
@@ -55,11 +59,13 @@ class Lab
 
     def heal(number)
       return unless exist?(namespace(number))
+
       Lab.run!('ip', 'netns', 'exec', namespace(number), 'nft', 'add table inet cut; delete table inet cut')
     end
 
     def remove
       return unless Dir.exist?('/run/netns')
+
       own = Dir.children('/run/netns').grep(/\Amg-#{Regexp.escape(@lab)}-(\d+|sw)\z/)
       own.each { |name| Lab.run!('ip', 'netns', 'del', name) }
     end
@@ -74,7 +80,8 @@ class Lab
       Lab.run!('ip', 'netns', 'add', switch)
       # Each galera-agent reads its VM's TCP table once a second. By default all namespaces share the host's table,
       # which has 262,144 buckets on a large machine.
-      Lab.run!('nsenter', "--net=/run/netns/#{switch}", 'sysctl', '--quiet', '--ignore', 'net.ipv4.tcp_child_ehash_entries=4096')
+      Lab.run!('nsenter', "--net=/run/netns/#{switch}", 'sysctl', '--quiet', '--ignore',
+               'net.ipv4.tcp_child_ehash_entries=4096')
       # Without DNS links no name server runs. Refuse every query at once, or some lookups would time out after 5 s.
       Lab.run!('nsenter', "--net=/run/netns/#{switch}", 'sysctl', '--quiet', 'net.ipv4.icmp_ratelimit=0')
       # A fixed MAC address, because a bridge otherwise takes that of a port and changes it as VMs are added.

@@ -28,20 +28,30 @@ class Lab
       File.write(File.join(@dir, 'ceph.conf'), configuration + (all_features ? encryption_configuration : ''))
       ServerCertificate.create(@dir, "IP:#{@address},DNS:#{HOST_NAMES.join(',DNS:')}")
       ['ceph-mon -i a --mkfs', 'ceph-mon -i a', 'ceph osd create', 'ceph-osd -i 0 --mkfs', 'ceph-osd -i 0',
-       "radosgw-admin user create --uid #{KEY} --display-name #{KEY} --access-key #{KEY} --secret #{SECRET}"].each { |command| ceph(command) }
+       "radosgw-admin user create --uid #{KEY} --display-name #{KEY} --access-key #{KEY} --secret #{SECRET}"]
+        .each { |command| ceph(command) }
       add_storage_class('STANDARD_IA') if all_features
       ceph('radosgw')
-      request('', '--retry', '120', '--retry-delay', '1', '--retry-all-errors', '-X', 'PUT', '-H', "x-amz-bucket-object-lock-enabled: #{all_features}")
+      request('', '--retry', '120', '--retry-delay', '1', '--retry-all-errors', '-X', 'PUT', '-H',
+              "x-amz-bucket-object-lock-enabled: #{all_features}")
       set_default_retention if all_features
       self
     end
 
     # The value for the backup job's `s3` property.
-    def properties = { 'bucket' => BUCKET, 'endpoint' => url, 'access_key_id' => KEY, 'secret_access_key' => SECRET, 'ca' => File.read(File.join(@dir, 'ca.pem')) }
+    def properties
+      { 'bucket' => BUCKET, 'endpoint' => url, 'access_key_id' => KEY, 'secret_access_key' => SECRET,
+        'ca' => File.read(File.join(@dir, 'ca.pem')) }
+    end
 
     def keys = request('?max-keys=10000').scan(%r{<Key>(.*?)</Key>}).flatten
     def get(key) = request("/#{key}").b
-    def put(key, bytes) = request("/#{key}", '-X', 'PUT', '-H', 'Content-Type: application/octet-stream', '--data-binary', '@-', stdin_data: bytes)
+
+    def put(key, bytes)
+      request("/#{key}", '-X', 'PUT', '-H', 'Content-Type: application/octet-stream', '--data-binary', '@-',
+              stdin_data: bytes)
+    end
+
     def delete(key) = request("/#{key}", '-X', 'DELETE')
 
     def headers(key) = request("/#{key}", '--head').scan(/^([\w-]+): (.*?)\r$/).to_h.transform_keys(&:downcase)
@@ -78,10 +88,15 @@ class Lab
 
     def url = "https://#{@address}:7480"
     def ceph(command) = run(*command.split, '-c', File.join(@dir, 'ceph.conf'))
-    def run(*command, **options) = Lab.run!('ip', 'netns', 'exec', @namespace, 'timeout', '--foreground', '180', *command, chdir: @dir, binmode: true, **options)
+
+    def run(*command, **options)
+      Lab.run!('ip', 'netns', 'exec', @namespace, 'timeout', '--foreground', '180', *command, chdir: @dir,
+               binmode: true, **options)
+    end
 
     def request(path, *arguments, **options)
-      run(*%W[curl --silent --fail-with-body --noproxy * --cacert ca.pem --aws-sigv4 aws:amz:us-east-1:s3 --user #{KEY}:#{SECRET}],
+      run(*%W[curl --silent --fail-with-body --noproxy * --cacert ca.pem --aws-sigv4 aws:amz:us-east-1:s3 --user
+              #{KEY}:#{SECRET}],
           '-H', 'x-amz-content-sha256: UNSIGNED-PAYLOAD', *arguments, "#{url}/#{BUCKET}#{path}", **options)
     end
 

@@ -8,10 +8,11 @@ class Lab
   # Populates a lab's /var/vcap/packages. By default it holds the executables that Cargo built and symlinks to Debian's
   # MariaDB, Galera and HAProxy.
   #
-  # LAB_COMPILED names packages to take from `ci/release compile` instead ("1" means all). Without it, any PREFER_COMPILED
-  # package that has been compiled is used.
+  # LAB_COMPILED names packages to take from `ci/release compile` instead ("1" means all). Without it, any
+  # PREFER_COMPILED package that has been compiled is used.
   class Packages
-    MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
+    MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check
+                 my_print_defaults
                  resolveip mariadb-dump mariadb-tzinfo-to-sql].freeze
     SST_SCRIPT = 'src/sst/wsrep_sst_paused_backup'
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
@@ -19,7 +20,8 @@ class Lab
     # Debian's versions of these differ from the release's. `ci/test packages` compiles them.
     PREFER_COMPILED = %w[galera-4 haproxy socat].freeze
     # socat is found by PATH.
-    DEBIAN = { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
+    DEBIAN = { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so',
+                               'bin/garbd' => '/usr/bin/garbd' },
                'haproxy' => { 'bin/haproxy' => '/usr/sbin/haproxy' } }.freeze
 
     # Creates a symlink in `dir` for each program of the multi-call executable, as the BOSH package does. Run under its
@@ -43,7 +45,9 @@ class Lab
     end
 
     # Returns the host path of the file that a lab would use for `path` in the package `name`.
-    def self.file(name, path) = compiled.include?(name) ? File.join(compiled_dir(name), path) : DEBIAN.fetch(name).fetch(path)
+    def self.file(name, path)
+      compiled.include?(name) ? File.join(compiled_dir(name), path) : DEBIAN.fetch(name).fetch(path)
+    end
 
     def initialize(dir, release) = (@dir, @release = dir, release)
 
@@ -52,7 +56,10 @@ class Lab
       compiled = self.class.compiled
       compiled.each { |name| link(compiled_package(name), File.join(@dir, name)) }
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
-      raise Error, "MariaDB #{series.name} is not installed: run `ci/setup demo mariadb-11.8`" unless names.include?(series.package)
+      unless names.include?(series.package)
+        raise Error, "MariaDB #{series.name} is not installed: run `ci/setup demo mariadb-11.8`"
+      end
+
       # A copy, because vcap may not be able to read the checkout.
       debian_servers = (Series::ALL.map(&:package) & names) - compiled
       debian_servers.each do |name|
@@ -82,7 +89,10 @@ class Lab
     # Installs Cargo's executable `name` as the package of the same name. Returns the package's bin directory.
     def install_executable(name)
       source = cargo_output(name)
-      raise Error, "#{source} not found: run `cargo build --release --workspace`, or set LAB_PROFILE=debug" unless File.executable?(source)
+      unless File.executable?(source)
+        raise Error, "#{source} not found: run `cargo build --release --workspace`, or set LAB_PROFILE=debug"
+      end
+
       bin = File.join(@dir, name, 'bin')
       FileUtils.mkdir_p(bin)
       replace_file(source, File.join(bin, name)) unless File.identical?(source, File.join(bin, name))
@@ -102,10 +112,15 @@ class Lab
       File.rename(staged, target)
     end
 
-    def debian_packages = DEBIAN.merge(Series::ALL.select(&:installed?).to_h { |series| [series.package, mariadb_links(series)] })
+    def debian_packages
+      DEBIAN.merge(Series::ALL.select(&:installed?).to_h { |series| [series.package, mariadb_links(series)] })
+    end
 
     def compiled_package(name)
-      self.class.compiled_dir(name) or raise Error, "LAB_COMPILED: package #{name} is not compiled: run `ci/release blobs #{name}` and `ci/release compile #{name}`"
+      self.class.compiled_dir(name) or
+        raise Error,
+              "LAB_COMPILED: package #{name} is not compiled: " \
+              "run `ci/release blobs #{name}` and `ci/release compile #{name}`"
     rescue Release::Error => e
       raise Error, "LAB_COMPILED: #{e.message}"
     end

@@ -28,6 +28,7 @@ class Lab
     def close
       client, @client = @client, nil
       return unless client
+
       # A client that has exited was reaped at once, and its PID may belong to a process of any lab by now.
       (Process.kill('KILL', client.pid) if client.alive?) rescue nil
       [@input, @output].each { |io| io.close rescue nil }
@@ -40,11 +41,13 @@ class Lab
     def execute(statement, limit = TIMEOUT)
       # Specs poll servers that are down for minutes. Do not start a client for each poll.
       return unless @client || @vm.socket_bound?(SOCKET)
+
       connect unless @client
       @input.puts("#{statement}; SELECT 'end of result';")
       lines, deadline = [], now + limit
       while (line = next_line(deadline))
         return lines if line == 'end of result'
+
         lines << line
       end
       close
@@ -56,7 +59,8 @@ class Lab
     def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
 
     def connect
-      @input, @output, @client = Open3.popen2(*@vm.nsenter_command(*@command, '--unbuffered', '--skip-reconnect'), err: File::NULL)
+      @input, @output, @client =
+        Open3.popen2(*@vm.nsenter_command(*@command, '--unbuffered', '--skip-reconnect'), err: File::NULL)
     end
   end
 end

@@ -45,6 +45,7 @@ class Lab
         envp = string_array(env.map { |pair| pair.join('=') })
         errno = SPAWN.call(pid, argv.ptr, actions, nil, argv, envp)
         raise SystemCallError.new(command.first, errno) unless errno.zero?
+
         pid[0, Fiddle::SIZEOF_INT].unpack1('i')
       ensure
         ACTIONS_DESTROY.call(actions)

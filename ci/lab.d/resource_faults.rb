@@ -49,15 +49,17 @@ class Lab
     def full_tmp_dir(members, &) = small_tmp_dir(members, script: 'cat /dev/zero >filler 2>/dev/null || true', &)
     def tmp_dir_without_inodes(members, &) = small_tmp_dir(members, options: 'size=8m,nr_inodes=1', &)
 
-    # Moves the logs and the temporary directory to one small file system, as on a stemcell. Open files must move too, so
-    # the member is restarted before and after the block.
+    # Moves the logs and the temporary directory to one small file system, as on a stemcell. Open files must move too,
+    # so the member is restarted before and after the block.
     def small_ephemeral_disk(member)
-      mount = "cp -a #{LOG_DIR} /tmp/log; mount -t tmpfs -o size=64m tmpfs #{LOG_DIR}; cp -a /tmp/log/. #{LOG_DIR}; rm -r /tmp/log; " \
+      mount = "cp -a #{LOG_DIR} /tmp/log; mount -t tmpfs -o size=64m tmpfs #{LOG_DIR}; cp -a /tmp/log/. #{LOG_DIR}; " \
+              'rm -r /tmp/log; ' \
               "install -d -o vcap -g vcap #{LOG_DIR}/.tmp; mount --bind #{LOG_DIR}/.tmp #{TMP_DIR}"
       while_stopped(member) { shell(member, mount) }
       yield
     ensure
-      unmount = "umount --lazy #{TMP_DIR}; cp -a #{LOG_DIR} /tmp/log; umount --lazy #{LOG_DIR}; cp -a /tmp/log/* #{LOG_DIR}; rm -r /tmp/log"
+      unmount = "umount --lazy #{TMP_DIR}; cp -a #{LOG_DIR} /tmp/log; umount --lazy #{LOG_DIR}; " \
+                "cp -a /tmp/log/* #{LOG_DIR}; rm -r /tmp/log"
       while_stopped(member) { shell(member, unmount) }
     end
 
@@ -87,7 +89,9 @@ class Lab
 
     def stopped_service(instances, service)
       instances.each { |instance| @lab.monit(instance, 'stop', service) }
-      instances.each { |instance| Lab.wait("#{service} to stop on #{instance}", 60) { @lab.vm(instance).processes(service).empty? } }
+      instances.each do |instance|
+        Lab.wait("#{service} to stop on #{instance}", 60) { @lab.vm(instance).processes(service).empty? }
+      end
       yield
     ensure
       instances.each { |instance| @lab.monit(instance, 'start', service) }
@@ -102,7 +106,8 @@ class Lab
 
     # --- network -----------------------------------------------------------------------------------------
 
-    # Established connections keep working, as with a full connection tracking table or a new rule in a stateful firewall.
+    # Established connections keep working, as with a full connection tracking table or a new rule in a stateful
+    # firewall.
     def no_new_connections(instance, &) = drop_packets(instance, 'tcp flags & (syn|ack) == syn', &)
 
     def blocked_port(instance, port, &) = drop_packets(instance, "tcp dport #{port}", "tcp sport #{port}", &)

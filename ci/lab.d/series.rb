@@ -13,12 +13,14 @@ class Lab
   class Series
     UNPACKED = ENV.fetch('LAB_UNPACKED', '/var/tmp/mariadb-galera-debian-13')
     ALL = [new('10.11', 'mariadb', [], '/usr', 'share/mysql'),
-           new('11.8', 'mariadb-11-8', [File.expand_path('../../templates/ops/mariadb-11.8.yml', __dir__)], "#{UNPACKED}/usr", 'share/mariadb')].freeze
+           new('11.8', 'mariadb-11-8', [File.expand_path('../../templates/ops/mariadb-11.8.yml', __dir__)],
+               "#{UNPACKED}/usr", 'share/mariadb')].freeze
 
     def self.named(name)
       found = ALL.find { |series| series.name == name }
       found or raise Error, "unknown MariaDB series #{name}; expected one of #{ALL.map(&:name).join(', ')}"
     end
+
     def self.chosen = named(ENV.fetch('LAB_SERIES', ALL.first.name))
 
     # Path of a MariaDB program inside a VM.
@@ -28,6 +30,7 @@ class Lab
 
     def self.unpack
       return if Dir.exist?(UNPACKED)
+
       Dir.mktmpdir('unpacking-', File.dirname(UNPACKED)) do |dir|
         root = File.join(dir, 'root')
         download(Release::Apt.new(dir)).each { |file| system('dpkg-deb', '--extract', file, root, exception: true) }
@@ -38,7 +41,8 @@ class Lab
 
     def self.download(apt)
       apt.update('deb', %w[trixie])
-      apt.call(*%w[apt-get install --yes --download-only --no-install-recommends mariadb-server-core mariadb-backup libpcre2-posix3])
+      apt.call(*%w[apt-get install --yes --download-only --no-install-recommends mariadb-server-core mariadb-backup
+                   libpcre2-posix3])
       # Skip the dependencies of these two: their scripts use the host's Perl and tools.
       apt.call(*%w[apt-get download mariadb-server mariadb-client], chdir: apt.archives)
       Dir[File.join(apt.archives, '*.deb')]

@@ -18,7 +18,9 @@ class Lab
 
     def self.install
       FileUtils.mkdir_p(ROOT)
-      MYSQL.each { |name, version| install_mysql(prefix(name), version) unless File.exist?("#{prefix(name)}/bin/mysqld") }
+      MYSQL.each do |name, version|
+        install_mysql(prefix(name), version) unless File.exist?("#{prefix(name)}/bin/mysqld")
+      end
       unpack_mariadb(prefix(MARIADB)) unless Dir.exist?(prefix(MARIADB))
     end
 

@@ -19,7 +19,8 @@ class Lab
     # The DDL waits for the import's lock, and the import's next commit waits for the DDL. KILL ends neither.
     def import_deadlock(member)
       sql(member, "CREATE OR REPLACE TABLE #{@database}.imported (id INT PRIMARY KEY)")
-      with_session(member, "LOCK TABLES #{@database}.imported WRITE; INSERT INTO #{@database}.imported VALUES (1)") do |import|
+      with_session(member,
+                   "LOCK TABLES #{@database}.imported WRITE; INSERT INTO #{@database}.imported VALUES (1)") do |import|
         in_background(member, "CREATE DATABASE IF NOT EXISTS #{@database}")
         Lab.wait('the DDL to wait', 30) { sql(member, 'SHOW PROCESSLIST').include?('metadata lock') }
         insert = Thread.new { import.query_once("INSERT INTO #{@database}.imported VALUES (2)") }
@@ -47,13 +48,16 @@ class Lab
           with_session(writer, 'DO 1') do |session|
             (1..).each do |n|
               break if is_done
+
               statements.call(n).each { |statement| session.query_once(statement) }
             end
           end
         end
       end
       # The conflict is also logged, but resolves itself, if the later transaction is the one that requests the lock.
-      is_done = Lab.wait('a conflict between appliers', 90) { log.read.match?(/^request: \(\d+\s+seqno \d+\s+wsrep \(toi/) }
+      is_done = Lab.wait('a conflict between appliers', 90) do
+        log.read.match?(/^request: \(\d+\s+seqno \d+\s+wsrep \(toi/)
+      end
       yield
     ensure
       is_done = true
@@ -107,7 +111,11 @@ class Lab
 
     def sql(member, statement) = checked(@lab.sql(member, statement))
     def shell(member, script) = checked(@lab.exec(member, 'sh', '-c', script))
-    def in_background(member, statement) = checked(@lab.exec(member, 'sh', '-c', '"$@" >/dev/null 2>&1 &', 'sh', *SOCKET_CLIENT, '-e', statement))
+
+    def in_background(member, statement)
+      checked(@lab.exec(member, 'sh', '-c', '"$@" >/dev/null 2>&1 &', 'sh', *SOCKET_CLIENT, '-e', statement))
+    end
+
     def checked(result) = result.ok? ? result.out : raise(Error, result.to_s)
 
     def with_session(member, statement)

@@ -30,16 +30,21 @@ class Lab
 
     def boot
       return if up?
+
       make_directories
       make_disk(disk, instance['disk']) if instance['disk'] && !File.exist?(disk)
       @network.attach(instance['number'])
       @network.set_link(instance['number'], true)
-      command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount', '--uts',
-                 '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-'), MOUNT_OPTIONS]
+      command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount',
+                 '--uts',
+                 '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-'),
+                 MOUNT_OPTIONS]
       output = { in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'] }
       outer = Process.spawn({ 'PATH' => PATH }, *command, **output, pgroup: true, **SPAWN_OPTIONS)
       Process.detach(outer)
-      pid = Lab.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
+      pid = Lab.wait("#{name} to boot", 15) do
+        File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil
+      end
       File.write(File.join(root, 'init.pid'), "#{pid} #{start_time(pid)}")
       Lab.wait("#{name} to boot", 15) { up? && File.exist?(path('/var/vcap/sys/run/.booted')) }
     end
@@ -62,8 +67,10 @@ class Lab
     # True after `bosh stop`, until the instance is started through the director or monit.
     def stopped?
       return false unless File.exist?(File.join(root, 'stopped'))
+
       !(up? && BoshAgent.new(self).process_states.value?('running'))
     end
+
     def mark_stopped = FileUtils.touch(File.join(root, 'stopped'))
     def clear_stopped = FileUtils.rm_f(File.join(root, 'stopped'))
 
@@ -92,10 +99,13 @@ class Lab
     def with_disk
       return yield store if up?
       return yield vcap('store') unless File.exist?(disk)
-      # The mount has its own namespace, which ends with the shell. It cannot outlive this process or leak into a VM that boots.
+
+      # The mount has its own namespace, which ends with the shell. It cannot outlive this process or leak into a VM
+      # that boots.
       script = 'mount -o loop "$0" "$1"; echo mounted; read -r _ || umount "$1"'
       result = IO.popen(['unshare', '--mount', 'sh', '-ec', script, disk, vcap('store')], 'r+') do |shell|
         raise Error, "cannot mount the disk of #{name}" unless shell.gets
+
         yield File.join("/proc/#{shell.pid}/root", vcap('store'))
       end
       wait_disk_released
@@ -131,7 +141,9 @@ class Lab
     # Returns the host PIDs of the VM's processes, optionally only those named `program`.
     def processes(program = nil)
       inside = File.readlink("/proc/#{init_pid}/ns/pid")
-      pids = Dir.children('/proc').grep(/\A\d+\z/).select { |p| File.readlink("/proc/#{p}/ns/pid") == inside rescue false }
+      pids = Dir.children('/proc').grep(/\A\d+\z/).select do |p|
+        File.readlink("/proc/#{p}/ns/pid") == inside rescue false
+      end
       program ? pids.select { |p| File.read("/proc/#{p}/comm").chomp == program rescue false } : pids
     end
 
@@ -140,6 +152,7 @@ class Lab
       proc_dir = path('/proc')
       Dir.children(proc_dir).grep(/\A\d+\z/).map(&:to_i).sort.filter_map do |pid|
         next unless File.read("#{proc_dir}/#{pid}/comm").chomp == program
+
         [pid, File.binread("#{proc_dir}/#{pid}/cmdline").tr("\0", ' ')]
       rescue SystemCallError
         nil
@@ -155,7 +168,8 @@ class Lab
     # Deletes the VM and keeps its persistent disk.
     def remove
       power_off
-      FileUtils.rm_rf([vcap('jobs'), vcap('data'), vcap('monit'), vcap('applied'), vcap('sys/run'), File.join(root, 'rootfs')])
+      FileUtils.rm_rf([vcap('jobs'), vcap('data'), vcap('monit'), vcap('applied'), vcap('sys/run'),
+                       File.join(root, 'rootfs')])
     end
 
     # Path of the disk image. It does not exist if the persistent disk is a directory.
@@ -179,6 +193,7 @@ class Lab
         sync -f /var/vcap/store
       SCRIPT
       raise Error, "#{name}: cannot migrate the persistent disk: #{migrated}" unless migrated.ok?
+
       File.rename("#{disk}.new", disk)
     end
 
@@ -210,7 +225,9 @@ class Lab
 
     # Mounting the image before its loop device is released would reuse the old file system, which may be shut down.
     def wait_disk_released
-      Lab.wait("the disk of #{name} to be released", 15) { !File.exist?(disk) || Open3.capture2e('losetup', '-j', disk).first.empty? }
+      Lab.wait("the disk of #{name} to be released", 15) do
+        !File.exist?(disk) || Open3.capture2e('losetup', '-j', disk).first.empty?
+      end
     end
 
     def parent(pid) = File.read("/proc/#{pid}/stat").rpartition(')').last.split[1]
@@ -235,7 +252,8 @@ class Lab
       directories.each { |directory| FileUtils.mkdir_p(vcap(directory)) }
       File.chmod(0o755, vcap('data/tmp'))
       File.write(File.join(root, 'resolv.conf'), "nameserver #{Network::NAME_SERVER}\n")
-      { 'id' => instance['id'], 'az' => instance['az'], 'name' => instance['group'], 'deployment' => instance['deployment'] }
+      { 'id' => instance['id'], 'az' => instance['az'], 'name' => instance['group'],
+        'deployment' => instance['deployment'] }
         .each { |file, text| File.write(vcap('instance', file), text.to_s) }
     end
   end

@@ -17,8 +17,10 @@ module Release
     # suites, such as -security; the `development` suite has none.
     def update(type, releases, development = nil)
       FileUtils.mkdir_p([File.join(@dir, 'lists/partial'), File.join(archives, 'partial')])
-      targets = Open3.capture2('apt-get', 'indextargets', '--format', '$(REPO_URI) $(RELEASE)', 'Created-By: Packages', 'Origin: Debian').first
+      targets = Open3.capture2('apt-get', 'indextargets', '--format', '$(REPO_URI) $(RELEASE)', 'Created-By: Packages',
+                               'Origin: Debian').first
       raise Error, 'apt has no Debian mirror: run `apt-get update`' if targets.empty?
+
       lines = targets.lines.map(&:split).flat_map do |repository, release|
         suffix = release[/-.*/]
         [*releases.map { |suite| "#{suite}#{suffix}" }, *(development unless suffix)].map do |suite|
@@ -32,10 +34,14 @@ module Release
 
     # Runs an apt command and returns its output. On failure, returns `fallback` if given and raises Error otherwise.
     def call(*command, chdir: '/', fallback: nil)
-      options = { 'Dir::Etc::SourceList' => "#{@dir}/sources.list", 'Dir::Etc::SourceParts' => '/dev/null', 'Dir::State::Lists' => "#{@dir}/lists",
-                  'Dir::State::Status' => "#{@dir}/status", 'Dir::Cache' => "#{@dir}/cache", 'Acquire::Languages' => 'none' }
-      out, errors, status = Open3.capture3(*command, *options.flat_map { |name, value| ['-o', "#{name}=#{value}"] }, chdir: chdir)
+      options = { 'Dir::Etc::SourceList' => "#{@dir}/sources.list", 'Dir::Etc::SourceParts' => '/dev/null',
+                  'Dir::State::Lists' => "#{@dir}/lists",
+                  'Dir::State::Status' => "#{@dir}/status", 'Dir::Cache' => "#{@dir}/cache",
+                  'Acquire::Languages' => 'none' }
+      out, errors, status = Open3.capture3(*command, *options.flat_map { |name, value| ['-o', "#{name}=#{value}"] },
+                                           chdir: chdir)
       return out if status.success?
+
       fallback or raise Error, "#{command.join(' ')}: #{errors.lines.grep(/^E:/).map(&:strip).join(' ')}"
     end
   end

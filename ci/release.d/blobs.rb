@@ -21,7 +21,11 @@ module Release
       entry = { 'size' => File.size(file), 'sha' => "sha256:#{Digest::SHA256.file(file).hexdigest}" }
       entries = index(root)
       return false if entries[path] && entries[path].slice('size', 'sha') == entry
-      File.write(File.join(root, INDEX), entries.except(replacing).merge(path => entry).sort.to_h.to_yaml(line_width: -1).delete_prefix("---\n"))
+
+      File.write(
+        File.join(root, INDEX),
+        entries.except(replacing).merge(path => entry).sort.to_h.to_yaml(line_width: -1).delete_prefix("---\n")
+      )
       true
     end
 
@@ -29,7 +33,9 @@ module Release
     # package's glob would also match the archive of an earlier version.
     def self.remove_unlisted(root = ROOT)
       base = File.join(root, 'blobs')
-      (Dir.glob('*/*', base: base) - index(root).keys).select { |path| File.file?(File.join(base, path)) }.each { |path| File.delete(File.join(base, path)) }
+      (Dir.glob('*/*', base: base) - index(root).keys)
+        .select { |path| File.file?(File.join(base, path)) }
+        .each { |path| File.delete(File.join(base, path)) }
     end
 
     attr_reader :path
@@ -52,6 +58,7 @@ module Release
     def mismatch(file = self.file)
       return 'does not exist' unless File.exist?(file)
       return "has #{File.size(file)} bytes, expected #{@entry['size']}" unless File.size(file) == @entry['size']
+
       found = "sha256:#{Digest::SHA256.file(file).hexdigest}"
       "has #{found}, expected #{@entry['sha']}" unless found == @entry['sha']
     end
@@ -59,12 +66,14 @@ module Release
     # Downloads the blob unless it is already valid. Each download is verified before it is moved into place.
     def fetch(debian)
       return unless mismatch
+
       FileUtils.mkdir_p(File.dirname(file))
       origin, failures = first_successful(downloaders(debian)) do |downloader|
         Dir.mktmpdir(nil, File.dirname(file)) do |dir|
           downloaded = downloader.call(dir)
           problem = mismatch(downloaded)
           raise Error, "the download #{problem}" if problem
+
           File.rename(downloaded, file)
         end
       end
@@ -87,8 +96,11 @@ module Release
 
     # Maps the name of each origin, in order of preference, to a function that downloads the blob into a directory.
     def downloaders(debian)
-      return { 'the Rust distribution server' => ->(dir) { Origins::Toolchain.new.fetch(File.basename(path), dir) } } if path.start_with?('rust-1-linux/')
+      if path.start_with?('rust-1-linux/')
+        return { 'the Rust distribution server' => ->(dir) { Origins::Toolchain.new.fetch(File.basename(path), dir) } }
+      end
       raise Error, "#{UPSTREAM} has neither `url` nor `source` for #{path}" unless url || source
+
       origins = {}
       origins[url] = ->(dir) { Origins::Web.download(url, dir) } if url
       origins[debian_origin] = ->(dir) { debian.download(debian.find(source, sha256), dir) } if source
@@ -108,7 +120,9 @@ module Release
       end
       failures = errors.map { |origin, error| "#{origin}: #{error.message}" }
       return [name, failures] if name
-      raise errors.values.last.class, ["could not fetch #{path} (#{@entry['size']} bytes, #{@entry['sha']})", *failures].join("\n  ")
+
+      raise errors.values.last.class,
+            ["could not fetch #{path} (#{@entry['size']} bytes, #{@entry['sha']})", *failures].join("\n  ")
     end
   end
 end

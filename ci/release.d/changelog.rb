@@ -10,6 +10,9 @@ module Release
     def unreleased = @text[/^## Unreleased\n(.*?)(?=^## |\z)/m, 1].to_s.strip
     def empty? = unreleased.lines.grep_v(/\A(#|\s*\z)/).empty?
     def versions = @text.scan(/^## (\d+\.\d+\.\d+)/).flatten
-    def with_release(version) = @text.sub(/^## Unreleased\n/, "## Unreleased\n\n## #{version} - #{Time.now.utc.strftime('%F')}\n")
+
+    def with_release(version)
+      @text.sub(/^## Unreleased\n/, "## Unreleased\n\n## #{version} - #{Time.now.utc.strftime('%F')}\n")
+    end
   end
 end

@@ -50,6 +50,7 @@ module Release
       raise Error, 'compiling requires root to create namespaces' unless Process.uid.zero?
       return directory if compiled?
       raise Error, "package #{package.name} is vendored: its sources are in another release" if package.vendored?
+
       compiled = dependencies.to_h { |d| [d.package.name, d.call] }
       FileUtils.mkdir_p(File.dirname(directory))
       File.open(File.join(File.dirname(directory), '.lock'), File::RDWR | File::CREAT) do |lock|
@@ -66,7 +67,12 @@ module Release
     def os_name = File.read(File.join(@stemcell, 'etc/os-release'))[/^PRETTY_NAME="?([^"\n]+)/, 1]
     # On a VM, BOSH_INSTALL_TARGET is a symlink to this path under /var/vcap.
     def install_path = File.join('data/packages', package.name, package.fingerprint)
-    def dependencies = @dependencies ||= package.dependencies.map { |d| Compile.new(d, cache: @cache, stemcell: @stemcell, progress: @progress) }
+
+    def dependencies
+      @dependencies ||= package.dependencies.map do |d|
+        Compile.new(d, cache: @cache, stemcell: @stemcell, progress: @progress)
+      end
+    end
 
     def compile(compiled)
       @progress.call("compiling #{package.name} (#{package.fingerprint[0, 12]}); logging to #{log}")
@@ -76,16 +82,21 @@ module Release
         prepare(vcap, compiled)
         run(vcap, compiled)
         unless File.symlink?(File.join(vcap, 'packages', package.name))
-          raise Error, "package #{package.name} replaced the BOSH_INSTALL_TARGET symlink: BOSH archives only the symlink's original target"
+          raise Error,
+                "package #{package.name} replaced the BOSH_INSTALL_TARGET symlink: " \
+                "BOSH archives only the symlink's original target"
         end
         File.rename(File.join(vcap, install_path), directory)
       end
-      @progress.call("compiled #{package.name} in #{(Process.clock_gettime(Process::CLOCK_MONOTONIC) - started).round} s")
+      @progress.call(
+        "compiled #{package.name} in #{(Process.clock_gettime(Process::CLOCK_MONOTONIC) - started).round} s"
+      )
     end
 
     def prepare(vcap, compiled)
       target = File.join(vcap, 'data/compile', package.name)
-      FileUtils.mkdir_p([target, File.join(vcap, install_path), File.join(vcap, 'packages'), *compiled.keys.map { |p| File.join(vcap, 'packages', p) }])
+      FileUtils.mkdir_p([target, File.join(vcap, install_path), File.join(vcap, 'packages'),
+                         *compiled.keys.map { |p| File.join(vcap, 'packages', p) }])
       File.symlink(File.join('/var/vcap', install_path), File.join(vcap, 'packages', package.name))
       package.files.each do |path, file|
         FileUtils.mkdir_p(File.dirname(File.join(target, path)))
@@ -103,7 +114,9 @@ module Release
       environment.merge!(ENV.slice('OMP_NUM_THREADS'))
       command = ['--net', File.join(__dir__, 'compile.sh'), @stemcell, vcap, *compiled.flatten]
       return if Release.unshare(*command, log: log, environment: environment)
-      raise Error, "package #{package.name} failed to compile; last lines of #{log}:\n#{File.readlines(log).last(25).join}"
+
+      raise Error,
+            "package #{package.name} failed to compile; last lines of #{log}:\n#{File.readlines(log).last(25).join}"
     end
   end
 end

@@ -19,15 +19,22 @@ module Release
       File.read(File.join(root, 'src', 'Cargo.lock')).split('[[package]]').drop(1).filter_map do |text|
         value = ->(key) { text[/^#{key} = "([^"]+)"/, 1] }
         next unless value['source']
+
         name, source = value['name'], value['source']
-        raise Error, "#{name} in Cargo.lock is from #{source}: only crates.io is supported" unless source.include?('crates.io')
+        unless source.include?('crates.io')
+          raise Error, "#{name} in Cargo.lock is from #{source}: only crates.io is supported"
+        end
+
         Crate.new(name, value['version'], value['checksum'])
       end.sort_by(&:file)
     end
 
     # Fetches missing crates, verifies each checksum against Cargo.lock, and writes the archive to `target`.
     def pack(target, root = ROOT)
-      raise Error, 'cargo could not fetch the crates of Cargo.lock' unless system('cargo', 'fetch', '--locked', '--quiet', chdir: root)
+      unless system('cargo', 'fetch', '--locked', '--quiet', chdir: root)
+        raise Error, 'cargo could not fetch the crates of Cargo.lock'
+      end
+
       Dir.mktmpdir do |dir|
         Dir.mkdir(File.join(dir, 'crates'))
         locked(root).each { |crate| File.binwrite(File.join(dir, 'crates', crate.file), read_verified(crate)) }
@@ -38,10 +45,15 @@ module Release
     end
 
     def read_verified(crate)
-      file = Dir.glob(File.join(ENV.fetch('CARGO_HOME', File.expand_path('~/.cargo')), 'registry/cache/*', crate.file)).first
+      file = Dir.glob(File.join(ENV.fetch('CARGO_HOME', File.expand_path('~/.cargo')), 'registry/cache/*',
+                                crate.file)).first
       raise Error, "#{crate.file} is not in Cargo's cache after `cargo fetch`: check CARGO_HOME" unless file
+
       bytes = File.binread(file)
-      raise Error, "#{file} does not match the checksum in Cargo.lock (#{crate.checksum})" unless Digest::SHA256.hexdigest(bytes) == crate.checksum
+      unless Digest::SHA256.hexdigest(bytes) == crate.checksum
+        raise Error, "#{file} does not match the checksum in Cargo.lock (#{crate.checksum})"
+      end
+
       bytes
     end
 

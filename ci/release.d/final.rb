@@ -28,7 +28,8 @@ module Release
       check_tree
       Dir.mktmpdir { |dir| copy_results(*build(dir)) }
       puts "Built #{@tarball}. Review #{file('md')}, back up #{BLOBSTORE}, and then run:",
-           "  git add CHANGELOG.md releases .final_builds && git commit -m 'Release #{@version}' && git tag v#{@version}"
+           "  git add CHANGELOG.md releases .final_builds && git commit -m 'Release #{@version}' && git tag " \
+           "v#{@version}"
     end
 
     private
@@ -36,11 +37,18 @@ module Release
     def file(extension, version = @version) = "releases/#{NAME}/#{NAME}-#{version}.#{extension}"
 
     def check_version
-      raise Error, "#{@version.inspect} is not a valid version: use MAJOR.MINOR.PATCH, such as 1.2.0" unless @version.match?(VERSION)
-      known = @changelog.versions + Dir[file('yml', '*')].map { |f| f[/-([\d.]+)\.yml\z/, 1] } + git('tag').scan(/^v(.*)/).flatten
+      unless @version.match?(VERSION)
+        raise Error, "#{@version.inspect} is not a valid version: use MAJOR.MINOR.PATCH, such as 1.2.0"
+      end
+
+      known = @changelog.versions + Dir[file('yml', '*')].map { |f| f[/-([\d.]+)\.yml\z/, 1] } +
+              git('tag').scan(/^v(.*)/).flatten
       raise Error, "version #{@version} already exists" if known.include?(@version)
+
       last = @changelog.versions.map { |v| Gem::Version.new(v) }.max
-      raise Error, "version #{@version} is lower than the latest release, #{last}" if last && Gem::Version.new(@version) < last
+      if last && Gem::Version.new(@version) < last
+        raise Error, "version #{@version} is lower than the latest release, #{last}"
+      end
     end
 
     def check_tree
@@ -52,15 +60,23 @@ module Release
 
     # The bosh CLI reads unchanged jobs and packages from the blobstore and does not upload them again.
     def check_blobstore
-      ids = Dir['.final_builds/**/index.yml'].flat_map { |index| YAML.load_file(index)['builds'].values.map { |b| b['blobstore_id'] } }
+      ids = Dir['.final_builds/**/index.yml'].flat_map do |index|
+        YAML.load_file(index)['builds'].values.map { |b| b['blobstore_id'] }
+      end
       missing = ids.count { |id| !File.file?(File.join(BLOBSTORE, id)) }
-      raise Error, "#{BLOBSTORE} is missing #{missing} files from earlier releases: restore it from a backup" if missing.positive?
+      if missing.positive?
+        raise Error, "#{BLOBSTORE} is missing #{missing} files from earlier releases: restore it from a backup"
+      end
     end
 
     # Members report the Cargo version to each other, and `galera-ctl status` shows it to operators.
     def check_cargo_version
       cargo_version = File.read('src/workspace.toml')[/^version = "(.*)"/, 1]
-      raise Error, "the executables would report version #{cargo_version}: set #{@version} in src/workspace.toml, build, and commit" unless cargo_version == @version
+      unless cargo_version == @version
+        raise Error,
+              "the executables would report version #{cargo_version}: set #{@version} in src/workspace.toml, build, " \
+              'and commit'
+      end
     end
 
     def build(dir)
@@ -70,7 +86,8 @@ module Release
       FileUtils.mkdir_p(BLOBSTORE)
       File.symlink(File.realpath(BLOBSTORE), File.join(clone, BLOBSTORE))
       # Override HOME, because the bosh CLI's cache there would hide a corrupt blobstore.
-      run('bosh', '--non-interactive', 'create-release', '--final', "--version=#{@version}", "--tarball=#{tarball}", env: { 'HOME' => dir }, chdir: clone)
+      run('bosh', '--non-interactive', 'create-release', '--final', "--version=#{@version}", "--tarball=#{tarball}",
+          env: { 'HOME' => dir }, chdir: clone)
       File.write(File.join(clone, file('md')), notes)
       File.write(File.join(clone, Changelog::FILE), @changelog.with_release(@version))
       [clone, tarball]
@@ -82,8 +99,11 @@ module Release
     end
 
     def notes
-      components = Blob.upstream('.').values.select { |entry| entry['shipped'] }.map { |entry| "- #{entry['name']} #{entry['version']}\n" }
-      "# #{NAME} #{@version}\n\n#{@changelog.unreleased}\n\n## Components\n\n#{components.join}\nSee `src/guide/reference/compatibility.md` for the tested platforms.\n"
+      components = Blob.upstream('.').values
+        .select { |entry| entry['shipped'] }
+        .map { |entry| "- #{entry['name']} #{entry['version']}\n" }
+      "# #{NAME} #{@version}\n\n#{@changelog.unreleased}\n\n## Components\n\n#{components.join}\n" \
+      "See `src/guide/reference/compatibility.md` for the tested platforms.\n"
     end
 
     def run(*command, env: {}, **options) = system(env, *command, **options) || raise(Error, "#{command.first} failed")

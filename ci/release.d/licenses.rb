@@ -11,7 +11,8 @@ module Release
     PLATFORM = 'x86_64-unknown-linux-gnu'
     EXECUTABLES = %w[mariadb-galera galera-backup].freeze
     # Licenses that allow linking a crate into Apache-2.0 executables.
-    ACCEPTED = ['0BSD', 'Apache-2.0', 'Apache-2.0 WITH LLVM-exception', 'BSD-2-Clause', 'BSD-3-Clause', 'BSL-1.0', 'CC0-1.0',
+    ACCEPTED = ['0BSD', 'Apache-2.0', 'Apache-2.0 WITH LLVM-exception', 'BSD-2-Clause', 'BSD-3-Clause', 'BSL-1.0',
+                'CC0-1.0',
                 'CDLA-Permissive-2.0', 'ISC', 'MIT', 'MPL-2.0', 'Unicode-3.0', 'Unlicense', 'Zlib'].freeze
 
     # Crates that declare a license file instead of an SPDX expression. These licenses were identified manually.
@@ -54,7 +55,9 @@ module Release
     end
 
     def archives(list)
-      rows = list.map { |path, entry| row(entry['name'], entry['version'], entry['license'], path.split('/').first, entry['note']) }
+      rows = list.map do |path, entry|
+        row(entry['name'], entry['version'], entry['license'], path.split('/').first, entry['note'])
+      end
       ['| component | version | license | package | note |', '|---|---|---|---|---|', *rows].join("\n")
     end
 
@@ -78,15 +81,20 @@ module Release
     # Returns whether ACCEPTED licenses satisfy an SPDX expression such as 'MIT OR (Apache-2.0 AND ISC)'.
     def accepted?(expression)
       text = expression.tr('/', '|').gsub(/\bOR\b/, '|')
-      text = text.sub(/\(([^()]*)\)/) { any_alternative_accepted?(Regexp.last_match(1)) ? 'MIT' : 'no' } while text.include?('(')
+      while text.include?('(')
+        text = text.sub(/\(([^()]*)\)/) { any_alternative_accepted?(Regexp.last_match(1)) ? 'MIT' : 'no' }
+      end
       any_alternative_accepted?(text)
     end
 
-    def any_alternative_accepted?(text) = text.split('|').any? { |all| all.split(/\bAND\b/).all? { |one| ACCEPTED.include?(one.strip) } }
+    def any_alternative_accepted?(text)
+      text.split('|').any? { |all| all.split(/\bAND\b/).all? { |one| ACCEPTED.include?(one.strip) } }
+    end
 
     def cargo(root, command, *options)
       out, err, status = Open3.capture3('cargo', command, '--locked', *options, chdir: root)
       raise Error, "`cargo #{command}` failed: #{err.strip}" unless status.success?
+
       out
     end
   end

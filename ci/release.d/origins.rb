@@ -20,7 +20,8 @@ module Release
       def probe(url) = curl(url, '--range', '0-0', '--output', File::NULL)
 
       def curl(url, *options)
-        _, errors, status = Open3.capture3('curl', '--fail', '--silent', '--show-error', '--location', '--connect-timeout', '20',
+        _, errors, status = Open3.capture3('curl', '--fail', '--silent', '--show-error', '--location',
+                                           '--connect-timeout', '20',
                                            '--speed-limit', '1000', '--speed-time', '60', *options, url)
         raise Error, errors.lines.first.to_s.strip.delete_prefix('curl: ') unless status.success?
       end
@@ -44,6 +45,7 @@ module Release
 
       def self.compare_versions(left, right)
         return 0 if left == right
+
         system('dpkg', '--compare-versions', left, 'lt', right) ? -1 : 1
       end
 
@@ -63,9 +65,11 @@ module Release
         archives(source).find { |archive| archive.sha256 == sha256 } or raise Gone, 'no longer lists this archive'
       end
 
-      # Downloads an archive into the directory `into` and returns its path. apt verifies it against Debian's signed index.
+      # Downloads an archive into the directory `into` and returns its path. apt verifies it against Debian's signed
+      # index.
       def download(archive, into)
-        @apt.call('apt-get', 'source', '--download-only', '--only-source', archive.patches? ? '--diff-only' : '--tar-only',
+        @apt.call('apt-get', 'source', '--download-only', '--only-source',
+                  archive.patches? ? '--diff-only' : '--tar-only',
                   "#{archive.source}=#{archive.debian_version}", chdir: into)
         File.join(into, archive.file)
       rescue Error => e
@@ -78,6 +82,7 @@ module Release
       # A failure is remembered, so that an unreachable mirror costs only one timeout.
       def update_lists
         raise @update_error if @update_error
+
         @updated ||= @apt.update('deb-src', RELEASES, DEVELOPMENT)
       rescue Error => e
         raise @update_error = e
@@ -89,8 +94,10 @@ module Release
       def fetch(file, into)
         sysroot = Open3.capture2('rustc', '--print', 'sysroot').first.chomp
         manifest = File.join(sysroot, 'lib/rustlib/multirust-channel-manifest.toml')
-        server = File.file?(manifest) && File.foreach(manifest).lazy.filter_map { |line| line[%r{^xz_url = "(.*/dist/)}, 1] }.first
+        server = File.file?(manifest) &&
+                 File.foreach(manifest).lazy.filter_map { |line| line[%r{^xz_url = "(.*/dist/)}, 1] }.first
         raise Error, 'cannot determine the download server, because Rust was not installed with rustup' unless server
+
         Web.download(server + file, into)
       end
     end

@@ -17,7 +17,9 @@ module Release
 
     def initialize(name, root = ROOT)
       @name, @root = name, root
-      raise Error, "there is no package #{name} in #{File.join(root, 'packages')}" unless File.exist?(directory('spec')) || vendored?
+      unless File.exist?(directory('spec')) || vendored?
+        raise Error, "there is no package #{name} in #{File.join(root, 'packages')}"
+      end
     end
 
     def directory(*parts) = File.join(root, 'packages', name, *parts)
@@ -48,18 +50,24 @@ module Release
     # executable bit, the packaging script, and the names of the dependencies.
     def fingerprint
       return YAML.load_file(directory('spec.lock')).fetch('fingerprint') if vendored?
+
       missing = unmatched
       if missing.any?
-        raise Error, "package #{name}: nothing matches #{missing.join(', ')}; run `ci/release blobs` to fetch blobs, or `ci/release vendor` to build the crates archive"
+        raise Error,
+              "package #{name}: nothing matches #{missing.join(', ')}; " \
+              'run `ci/release blobs` to fetch blobs, or `ci/release vendor` to build the crates archive'
       end
-      entries = files.to_h { |path, file| [path, "#{digest(file)}#{mode(file)}"] }.merge('packaging' => digest(directory('packaging')))
+      entries = files.to_h { |path, file| [path, "#{digest(file)}#{mode(file)}"] }
+        .merge('packaging' => digest(directory('packaging')))
       text = "v2#{entries.sort.join}#{(spec['dependencies'] || []).sort.join(',')}"
       Digest::SHA256.hexdigest(text)
     end
 
     private
 
-    def behind_symlink?(base, path) = File.realpath(File.dirname(path), base) != File.expand_path(File.dirname(path), File.realpath(base))
+    def behind_symlink?(base, path)
+      File.realpath(File.dirname(path), base) != File.expand_path(File.dirname(path), File.realpath(base))
+    end
 
     # Symlinks are archived as symlinks, so the digest covers the target path.
     def digest(file)
@@ -69,6 +77,7 @@ module Release
 
     def mode(file)
       return 'symlink' if File.symlink?(file)
+
       File.executable?(file) && File.stat(file).mode.anybits?(0o111) ? '100755' : '100644'
     end
   end

@@ -3,8 +3,8 @@
 require_relative 'blobs'
 
 module Release
-  # Implements `ci/release blobs --update`: moves pins to the newest versions that Debian serves now. New checksums come from
-  # Debian's signed index. Everything is downloaded before the first file changes.
+  # Implements `ci/release blobs --update`: moves pins to the newest versions that Debian serves now. New checksums come
+  # from Debian's signed index. Everything is downloaded before the first file changes.
   class PinUpdate
     # A pinned blob and the Debian archive that replaces it. `download` is the local copy of that archive.
     Move = Struct.new(:blob, :archive, :download) do
@@ -35,8 +35,12 @@ module Release
     def groups_of(paths)
       movable = Blob.all(@root).select(&:source)
       unknown = paths - movable.map(&:path)
-      raise Error, "#{unknown.first} is not a blob from Debian. Choose from:\n  #{movable.map(&:path).join("\n  ")}" if unknown.any?
-      movable.group_by { |blob| [blob.source, blob.series] }.values.select { |blobs| blobs.map(&:path).intersect?(paths) }
+      if unknown.any?
+        raise Error, "#{unknown.first} is not a blob from Debian. Choose from:\n  #{movable.map(&:path).join("\n  ")}"
+      end
+
+      movable.group_by { |blob| [blob.source, blob.series] }.values
+        .select { |blobs| blobs.map(&:path).intersect?(paths) }
     end
 
     # Downloads the newest usable Debian version of a group, and returns one Move for each of its blobs.
@@ -46,8 +50,10 @@ module Release
       versions.keys.sort { |left, right| Origins::Debian.compare_versions(right, left) }.each do |version|
         moves = blobs.map { |blob| Move.new(blob, versions[version].find { |archive| successor?(archive, blob) }) }
         next unless moves.all?(&:archive)
+
         unused = moves.find { |move| packages_using(move.path) != packages_using(move.blob.path) }
         next warn "skipping #{source} #{version}: #{unused.path} does not match the files in packages/*/spec" if unused
+
         return moves.each { |move| move.download = @debian.download(move.archive, dir) }
       rescue Origins::Gone => e
         warn "skipping #{source} #{version}: Debian #{e.message}"
@@ -82,7 +88,8 @@ module Release
         fields = Regexp.last_match(1).sub(/^  version: .*/, "  version: '#{move.archive.version}'")
         url = fields[/^  url: .*\n/]
         if url && (move.archive.repacked? || !url.include?('%{'))
-          warn "WARNING: #{move.path} is now available only from Debian: removed its `url` from #{Blob::UPSTREAM}, which does not lead to the new archive."
+          warn "WARNING: #{move.path} is now available only from Debian: removed its `url` from #{Blob::UPSTREAM}, " \
+               'which does not lead to the new archive.'
           fields = fields.sub(url, '')
         end
         "#{move.path}:\n#{fields}"

@@ -9,12 +9,17 @@ module Release
 
   class Stemcell
     ALL = [new('jammy', 'bookworm', 11, 2), new('noble', 'trixie', 13, 3)].freeze
-    # Besides the compiler, a subset of dpkg-list-ubuntu-noble.txt in bosh-linux-stemcell-builder. It includes development
-    # packages that the release does not need, because a build could detect them.
-    BUILD_TOOLS = %w[make patch perl bzip2 xz-utils cmake bison flex libc6-dev libcrypt-dev libncurses-dev libssl-dev zlib1g-dev
-                     libbz2-dev libcap-dev libcurl4-openssl-dev libreadline-dev libxml2-dev libxslt1-dev uuid-dev].freeze
+    # Besides the compiler, a subset of dpkg-list-ubuntu-noble.txt in bosh-linux-stemcell-builder. It includes
+    # development packages that the release does not need, because a build could detect them.
+    BUILD_TOOLS = %w[make patch perl bzip2 xz-utils cmake bison flex libc6-dev libcrypt-dev libncurses-dev libssl-dev
+                     zlib1g-dev
+                     libbz2-dev libcap-dev libcurl4-openssl-dev libreadline-dev libxml2-dev libxslt1-dev
+                     uuid-dev].freeze
 
-    def self.named(name) = ALL.find { |it| it.name == name } || raise(Error, "unknown stemcell #{name}; expected #{ALL.map(&:name).join(' or ')}")
+    def self.named(name)
+      ALL.find { |it| it.name == name } ||
+        raise(Error, "unknown stemcell #{name}; expected #{ALL.map(&:name).join(' or ')}")
+    end
 
     # The directory that keeps the packages compiled for this stemcell.
     def cache = "#{Compile::CACHE}-#{name}"
@@ -34,7 +39,8 @@ module Release
 
     def create(root, packages, log:)
       # A mirror's index may have expired. Signatures are still verified, and the root is temporary.
-      command = ['mmdebstrap', '--variant=apt', "--include=#{packages.join(',')}", '--aptopt=Acquire::Check-Valid-Until "false"',
+      command = ['mmdebstrap', '--variant=apt', "--include=#{packages.join(',')}",
+                 '--aptopt=Acquire::Check-Valid-Until "false"',
                  suite, root, "deb #{mirror} #{suite} main"]
       Release.unshare(*command, log: log) or raise Error, "could not create a chroot for #{name}: see #{log}"
     end
@@ -46,8 +52,8 @@ module Release
       uris.split.first or raise Error, 'apt has no Debian mirror: run `apt-get update`'
     end
 
-    # The defaults that Ubuntu adds to Debian's (https://wiki.ubuntu.com/ToolChain/CompilerFlags). As there, a build's own
-    # options take precedence, and _FORTIFY_SOURCE is set only when optimizing.
+    # The defaults that Ubuntu adds to Debian's (https://wiki.ubuntu.com/ToolChain/CompilerFlags). As there, a build's
+    # own options take precedence, and _FORTIFY_SOURCE is set only when optimizing.
     def hardening_specs = <<~SPECS
       *cpp_unique_options:
       + %{!O0:%{O*:%{!D_FORTIFY_SOURCE*:%{!U_FORTIFY_SOURCE:-D_FORTIFY_SOURCE=#{fortify_level}}}}}

@@ -4,10 +4,14 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'an applier deadlock on members that cannot leave', type: :cluster do
   properties = { 'mariadb.applier_threads' => 4, 'mariadb.stalled_member_timeout' => 'never' }
-  ClusterSpec.with_lab(self, 'deadlock', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
+  ClusterSpec.with_lab(self, 'deadlock', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY,
+                       properties: properties)
 
   # The conflict is also logged, but resolves itself, if the later transaction is the one that requests the lock.
-  def deadlocked?(instance) = log(instance, 'mariadb/mariadb.err.log').match?(/^request: \(\d+\s+seqno \d+\s+wsrep \(toi/)
+  def deadlocked?(instance)
+    log(instance, 'mariadb/mariadb.err.log').match?(/^request: \(\d+\s+seqno \d+\s+wsrep \(toi/)
+  end
+
   def diagnosis = JSON.parse(ctl(0, 'status', '--json').out)['diagnosis']
 
   # Runs the statements on mysql/0 again and again, until mysql/1 or mysql/2 has deadlocked.
@@ -21,12 +25,17 @@ RSpec.describe 'an applier deadlock on members that cannot leave', type: :cluste
   end
 
   it 'is diagnosed, and the printed commands end it without losing a commit' do
-    child = ->(n) { "CREATE TABLE f#{n} (id INT PRIMARY KEY, v INT, FOREIGN KEY (id) REFERENCES f#{n - 1} (id) ON DELETE CASCADE ON UPDATE CASCADE);" }
+    child = lambda do |n|
+      "CREATE TABLE f#{n} (id INT PRIMARY KEY, v INT, " \
+      "FOREIGN KEY (id) REFERENCES f#{n - 1} (id) ON DELETE CASCADE ON UPDATE CASCADE);"
+    end
     rows(0, "CREATE DATABASE shop; USE shop; CREATE TABLE f1 (id INT PRIMARY KEY, v INT); #{(2..4).map(&child).join}")
     write(0, 'before the deadlock')
     writer = repeat_until_deadlock do |client, n|
       inserts = (1..4).map { |t| "INSERT INTO shop.f#{t} VALUES (#{n}, 0)" }
-      [*inserts, 'UPDATE shop.f1 SET v = v + 1', "DELETE FROM shop.f1 WHERE id = #{n - 3}"].each { |statement| client.query_once(statement) }
+      [*inserts, 'UPDATE shop.f1 SET v = v + 1', "DELETE FROM shop.f1 WHERE id = #{n - 3}"].each do |statement|
+        client.query_once(statement)
+      end
       ledger << "row #{n}" if client.query_once("INSERT INTO ledger.entries VALUES ('row #{n}')")
     end
     optimizer = repeat_until_deadlock { |client| client.query_once('OPTIMIZE TABLE shop.f3; DO SLEEP(0.1)') }
@@ -34,14 +43,19 @@ RSpec.describe 'an applier deadlock on members that cannot leave', type: :cluste
 
     # Opening the table changes the state that the process list shows for the deadlocked applier.
     lab.sql(1, 'SET lock_wait_timeout = 0; SHOW CREATE TABLE shop.f3')
-    wait('the diagnosis') { diagnosis['code'] == 'ApplierDeadlock' && [1, 2].all? { |i| !deadlocked?(i) || diagnosis['message'].include?("mysql/#{i}") } }
+    wait('the diagnosis') do
+      diagnosis['code'] == 'ApplierDeadlock' &&
+        [1, 2].all? { |i| !deadlocked?(i) || diagnosis['message'].include?("mysql/#{i}") }
+    end
     text = ctl(0, 'diagnose').out
     expect(text.split.join(' ')).to include('does not end on its own', 'MDL BF-BF conflict', 'OPTIMIZE TABLE')
     expect(text).not_to match(/of (vcap|event_scheduler|system user)/)
 
     steps = text.scan(%r{On (mysql/\d),.*?^ +((?:galera-ctl sql|pkill) [^\n]*)}m)
     expect(steps.size).to be >= 3, text
-    run = ->((member, command)) { expect(lab.exec(member, 'sh', '-c', "PATH=/var/vcap/packages/mariadb-galera/bin:$PATH; #{command}")).to be_ok }
+    run = lambda do |(member, command)|
+      expect(lab.exec(member, 'sh', '-c', "PATH=/var/vcap/packages/mariadb-galera/bin:$PATH; #{command}")).to be_ok
+    end
     view = wsrep(0, 'cluster_conf_id').to_i
     steps[..-2].each(&run)
     # A killed member can leave and return in one view change, so the size may never drop.

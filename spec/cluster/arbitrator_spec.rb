@@ -11,7 +11,11 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   define_method(:arbitrator) { arbitrator }
   def garbd = lab.exec(arbitrator, 'pgrep', '-x', 'garbd').out.split.first
   def health(instance) = http(instance, '/', from: 0)
-  def wait_voting(limit: 60) = wait("#{arbitrator} to vote (#{health(arbitrator).last})", limit) { health(arbitrator) == [200, 'voting'] }
+
+  def wait_voting(limit: 60)
+    wait("#{arbitrator} to vote (#{health(arbitrator).last})", limit) { health(arbitrator) == [200, 'voting'] }
+  end
+
   def diagnosis = JSON.parse(ctl(0, 'diagnose', '--once', '--json').out).fetch('diagnosis')
   def arbitrator_log = log(arbitrator, 'arbitrator/galera-arbitrator.log')
 
@@ -35,9 +39,14 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect(ctl(arbitrator, 'restart')).to have_attributes(status: 2, err: include('not a cluster member'))
     expect(errand.values.map(&:status)).to eq([0, 0])
     report = observation(0)['arbitrators'].first
-    expect(report['status']).to include('name' => arbitrator, 'group_name' => 'galera', 'component' => { 'is_primary' => true, 'voter_count' => 3 })
-    expect(lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', "http://#{lab.address(arbitrator)}:9200/v1/arbitrator").out).to eq('401')
-    expect(http(arbitrator, '/metrics', from: 0).last).to include('mariadb_galera_arbitrator_voting{deployment="mariadb-galera",cluster="galera",member="arbitrator/0"} 1')
+    expect(report['status']).to include('name' => arbitrator, 'group_name' => 'galera',
+                                        'component' => { 'is_primary' => true, 'voter_count' => 3 })
+    expect(lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}',
+                    "http://#{lab.address(arbitrator)}:9200/v1/arbitrator").out).to eq('401')
+    expect(http(arbitrator, '/metrics', from: 0).last)
+      .to include(
+        'mariadb_galera_arbitrator_voting{deployment="mariadb-galera",cluster="galera",member="arbitrator/0"} 1'
+      )
     expect(metrics(0)).to include('mariadb_galera_peer_voting{peer="arbitrator/0"} 1')
     write(0, 'with an arbitrator')
   end
@@ -48,7 +57,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     wait('mysql/1 to leave the view') { wsrep(0, 'cluster_size') == '2' }
     write(0, 'on the surviving member')
     # The arbitrator briefly still counts three voters.
-    wait('the diagnosis to name the last member') { diagnosis.values_at('code', 'class', 'message') in ['Degraded', 'degraded', /is the last member/] }
+    wait('the diagnosis to name the last member') do
+      diagnosis.values_at('code', 'class', 'message') in ['Degraded', 'degraded', /is the last member/]
+    end
     lab.power_on(1)
     start_all_and_wait
     expect_nothing_lost(lab.members)
@@ -72,7 +83,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     wait_healthy
     before = garbd
     lab.exec(arbitrator, 'pkill', '-KILL', '-x', 'galera-arbitrat')
-    wait('the new supervisor to adopt garbd') { arbitrator_log.lines.grep(/garbd.adopted/).size == 1 && health(arbitrator) == [200, 'voting'] }
+    wait('the new supervisor to adopt garbd') do
+      arbitrator_log.lines.grep(/garbd.adopted/).size == 1 && health(arbitrator) == [200, 'voting']
+    end
     expect([garbd, wsrep(0, 'cluster_size')]).to eq([before, '3'])
   end
 
@@ -91,7 +104,8 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.stop(arbitrator)
     expect(garbd).to be_nil
     # garbd must exit gracefully: after a kill, no member commits until evs.suspect_timeout expires.
-    expect(log(arbitrator, 'arbitrator/garbd.log').lines.last(40).join).to include('Received signal 15', 'Exiting main loop')
+    expect(log(arbitrator, 'arbitrator/garbd.log').lines.last(40).join)
+      .to include('Received signal 15', 'Exiting main loop')
     wait('the arbitrator to leave the view') { wsrep(0, 'cluster_size') == '2' }
     write(1, 'without an arbitrator')
     wait_warning('QuorumAtRisk', /#{arbitrator} (does not vote|is not reachable)/)
@@ -110,7 +124,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
       wait('the joiner to be in the view') { wsrep(0, 'cluster_size') == '3' && component.call['voter_count'] == 3 }
       before = log(arbitrator, 'arbitrator/garbd.log').size
       lab.monit(0, 'stop', 'mariadb')
-      views = wait('a view without mysql/0') { log(arbitrator, 'arbitrator/garbd.log')[before..].scan(/New COMPONENT: primary = (\w+).*memb_num = [12]/).first }
+      views = wait('a view without mysql/0') do
+        log(arbitrator, 'arbitrator/garbd.log')[before..].scan(/New COMPONENT: primary = (\w+).*memb_num = [12]/).first
+      end
       expect(views).to eq(['no'])
       wait('mariadbd to exit') { lab.mariadbd(0).nil? && supervisor(0).nil? }
     end
@@ -123,7 +139,11 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.members.reverse_each { |i| lab.stop(i) }
     wait('garbd to exit') { garbd.nil? }
     expect(arbitrator_log).to include('all members have left')
-    wait('the arbitrator to report why it does not vote') { health(arbitrator) == [503, 'not-voting: stay stopped: no primary component is reachable; an arbitrator can only join an existing one'] }
+    wait('the arbitrator to report why it does not vote') do
+      health(arbitrator) == [
+        503, 'not-voting: stay stopped: no primary component is reachable; an arbitrator can only join an existing one'
+      ]
+    end
     lab.start
     start_all_and_wait
     expect_nothing_lost(lab.members)
@@ -163,7 +183,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   # Covers: T2
   it 'does not roll back to the stale position of a partitioned arbitrator that reconnects after a power loss' do
     lab.isolate(arbitrator)
-    wait('a primary component of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') && persisted_view_size(i) == 2 } }
+    wait('a primary component of two') do
+      [0, 1].all? { |i| synced?(i, cluster_size: '2') && persisted_view_size(i) == 2 }
+    end
     write(0, 'the arbitrator has not seen this')
     lab.power_off(0, 1)
     lab.power_on(0, 1)
@@ -178,7 +200,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   # Covers: T2
   it 'does not continue from an arbitrator that missed a recovery and returns while the members have no quorum' do
     scenario = Chaos::StaleNode.new(lab, 2, ->(_) {})
-    scenario.run(%w[restart restart crash split:outage]) { |member| write(member, "without garbd #{SecureRandom.hex(4)}") }
+    scenario.run(%w[restart restart crash split:outage]) do |member|
+      write(member, "without garbd #{SecureRandom.hex(4)}")
+    end
     wait('a primary component, or a rollback') { reversed_history.any? || lab.members.all? { |i| synced?(i) } }
     expect(reversed_history).to eq([])
     start_all_and_wait
@@ -195,7 +219,10 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     sessions = []
     hang = lambda do |statement|
       sessions << Thread.new { lab.sql(0, statement) }
-      wait(statement) { lab.persistent_client(0).query('SELECT INFO FROM information_schema.PROCESSLIST').include?(statement.split('; ').last) }
+      wait(statement) do
+        lab.persistent_client(0).query('SELECT INFO FROM information_schema.PROCESSLIST')
+          .include?(statement.split('; ').last)
+      end
     end
     hang.call('BEGIN; SELECT * FROM ledger.held; DO SLEEP(60)')
     hang.call("SET sql_log_bin = OFF, wsrep_OSU_method = 'RSU'; ALTER TABLE ledger.held FORCE")
@@ -209,7 +236,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     crash_all
     sessions.each(&:join)
     remove_saved_views
-    wait('garbd to lose quorum') { log(arbitrator, 'arbitrator/garbd.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no'] }
+    wait('garbd to lose quorum') do
+      log(arbitrator, 'arbitrator/garbd.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no']
+    end
     start_all
     wait('the members to recover') { lab.members.all? { |i| synced?(i, cluster_size: '2') } }
     lab.exec(arbitrator, 'pkill', '-CONT', '-x', 'galera-arbitrat')
@@ -222,8 +251,10 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   it 'replaces one of the two members once the arbitrator is stopped, and refuses before' do
     write(0, 'before the AZ changes')
     moved = File.join(lab.dir, 'azs.yml')
-    File.write(moved, YAML.dump([{ 'type' => 'replace', 'path' => '/instance_groups/name=mysql/azs', 'value' => %w[z1 z4] }]))
-    expect { lab.deploy(ops: lab.ops + [moved]) }.to raise_error(Lab::TaskError, /only remaining member.*Stop the arbitrator/m)
+    File.write(moved,
+               YAML.dump([{ 'type' => 'replace', 'path' => '/instance_groups/name=mysql/azs', 'value' => %w[z1 z4] }]))
+    expect { lab.deploy(ops: lab.ops + [moved]) }
+      .to raise_error(Lab::TaskError, /only remaining member.*Stop the arbitrator/m)
     write(0, 'after the refusal')
     lab.stop(arbitrator)
     lab.deploy

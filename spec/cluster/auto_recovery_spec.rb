@@ -16,7 +16,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
     it 'recovers when all members are killed at once', :gate do
       before = epoch_history(0)
       write(1, 'before all were killed')
-      # Wait until all have applied the write: a member that crashes in its DDL has no position and cannot do PC recovery.
+      # Wait until all have applied the write: a member that crashes in its DDL has no position and cannot do PC
+      # recovery.
       expect_nothing_lost
       rows(1, "INSERT INTO ledger.entries VALUES ('at the last moment')")
       ledger << 'at the last moment'
@@ -32,7 +33,9 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(0, 'while mysql/2 was cut off')
       lab.cut_link(0, 1)
       wait('all members to be non-Primary') { lab.members.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
-      wait('the health checks to report non-primary') { lab.members.all? { |i| http(i, '/').last.start_with?('non-primary:') } }
+      wait('the health checks to report non-primary') do
+        lab.members.all? { |i| http(i, '/').last.start_with?('non-primary:') }
+      end
       modes = start_modes_during([2]) do
         kill_all
         lab.members.each { |i| wait_phase(i, 'waiting') }
@@ -85,7 +88,9 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.monit(2, 'unmonitor', 'mariadb')
       lab.exec(2, 'pkill', '-TERM', '-x', 'galera-start')
       wait('mariadbd to exit') { lab.mariadbd(2).nil? }
-      wait('the supervisor to rewrite gvwstate.dat, which Galera removes on shutdown') { lab.exec(2, 'test', '-s', data_path(2, 'gvwstate.dat')).ok? }
+      wait('the supervisor to rewrite gvwstate.dat, which Galera removes on shutdown') do
+        lab.exec(2, 'test', '-s', data_path(2, 'gvwstate.dat')).ok?
+      end
       lab.power_on(0, 1)
       lab.monit(2, 'start', 'mariadb')
       wait_healthy
@@ -124,7 +129,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect(lab.mariadbd(2)).to be_nil
       lab.start(1, await: false)
       wait_healthy_among([1, 2])
-      expect(member_state(2)['epoch_history'].last).to include('bootstrapped_member' => 'mysql/2', 'proof' => a_string_starting_with('LastToLeave'))
+      expect(member_state(2)['epoch_history'].last)
+        .to include('bootstrapped_member' => 'mysql/2', 'proof' => a_string_starting_with('LastToLeave'))
       lab.start(0, await: false)
       wait_healthy
       expect_nothing_lost
@@ -284,7 +290,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
       unused_name = with_program_held([0, 1], 'mariadbd', only: Failpoints::SERVER_START) do |held|
         lab.kill_together(0, 1)
         chosen = wait('a member to be bootstrapped') { held.call.first }
-        member_state(chosen).dig('bootstrap', 'progress', 'epoch_started', 'epoch', 'group_name').tap { lab.power_off(0, 1) }
+        member_state(chosen).dig('bootstrap', 'progress', 'epoch_started', 'epoch', 'group_name')
+          .tap { lab.power_off(0, 1) }
       end
       lab.heal
       lab.power_on(0, 1)
@@ -298,8 +305,12 @@ RSpec.describe 'automatic recovery', type: :cluster do
     # Covers: H13, T2
     it 'does not continue from that member, however often the others lose quorum', :gate do
       scenario = Chaos::StaleNode.new(lab, 2, ->(_) {})
-      scenario.run(%w[restart restart crash touch split:outage]) { |member| write(member, "without mysql/2 #{SecureRandom.hex(4)}") }
-      wait('a primary component of three, or a rollback') { reversed_history.any? || lab.members.all? { |i| synced?(i) } }
+      scenario.run(%w[restart restart crash touch split:outage]) do |member|
+        write(member, "without mysql/2 #{SecureRandom.hex(4)}")
+      end
+      wait('a primary component of three, or a rollback') do
+        reversed_history.any? || lab.members.all? { |i| synced?(i) }
+      end
       expect(reversed_history).to eq([])
       wait_healthy
       expect_nothing_lost
@@ -317,10 +328,14 @@ RSpec.describe 'automatic recovery', type: :cluster do
         crash_and_bootstrap
         # The splits raise the view number of the two above that of mysql/2, but not their configuration number.
         steps = %w[restart restart restart crash split split split split split split:outage]
-        Chaos::StaleNode.new(lab, 2, ->(_) {}).run(steps) { |member| write(member, "rolled back #{SecureRandom.hex(4)}") }
+        Chaos::StaleNode.new(lab, 2, ->(_) {}).run(steps) do |member|
+          write(member, "rolled back #{SecureRandom.hex(4)}")
+        end
         wait('the rollback') { reversed_history == %w[mysql/0 mysql/1] }
       end
-      status = wait('the diagnosis') { ctl(0, 'status').then { |result| result if result.text.include?('CommitsMissing') } }
+      status = wait('the diagnosis') do
+        ctl(0, 'status').then { |result| result if result.text.include?('CommitsMissing') }
+      end
       expect(ctl(0, 'rejoin').text).to include('a rejoin would discard them')
       expect([status.status, status.text]).to match([12, a_string_matching(/commits are missing/)])
       expect(status.text).not_to match(/vote|abandon-data/)
@@ -352,7 +367,9 @@ RSpec.describe 'automatic recovery', type: :cluster do
       locks = block_appliers(1, 2)
       write(0, 'acknowledged, but not applied on two members')
       lab.power_off(0)
-      wait('both members to save a view of two') { [1, 2].all? { |i| lab.exec(i, 'grep', '-c', '^member:', data_path(i, 'gvwstate.dat')).out.to_i == 2 } }
+      wait('both members to save a view of two') do
+        [1, 2].all? { |i| lab.exec(i, 'grep', '-c', '^member:', data_path(i, 'gvwstate.dat')).out.to_i == 2 }
+      end
       # Galera renames the file into place without syncing the directory.
       [1, 2].each { |i| expect(lab.exec(i, 'sync', data_path(i))).to be_ok }
       lab.power_off(1, 2)
@@ -377,7 +394,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(1, 'the stale member does not have this')
       lab.power_off(1, 2)
       lab.power_on(0)
-      wait_detail('mysql/0', %r{MembersUnreachable: mysql/1 .*galera-ctl bootstrap mysql/0 --accept-missing mysql/1 --accept-missing mysql/2})
+      wait_detail(
+        'mysql/0',
+        %r{MembersUnreachable: mysql/1 .*galera-ctl bootstrap mysql/0 --accept-missing mysql/1 --accept-missing mysql/2}
+      )
       10.times do
         expect(lab.mariadbd(0)).to be_nil
         sleep 0.3
@@ -388,7 +408,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: Q3
-    it 'waits for a lost member of the last view until the operator excludes it, and lets it rejoin with its disk', :gate do
+    it 'waits for a lost member of the last view until the operator excludes it, and lets it rejoin with its disk',
+       :gate do
       write(0, 'all three have this')
       lab.power_off(0, 1, 2)
       lab.power_on(0, 1)
@@ -399,12 +420,16 @@ RSpec.describe 'automatic recovery', type: :cluster do
       refused = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run')
       expect([refused.status, refused.text]).to match([3, a_string_matching(pattern)])
       unnamed = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/0')
-      expect([unnamed.status, unnamed.text]).to match([3, a_string_including('could lose transactions of mysql/2', '--accept-missing mysql/2')])
+      expect([unnamed.status, unnamed.text])
+        .to match([3, a_string_including('could lose transactions of mysql/2', '--accept-missing mysql/2')])
       forced = lab.exec(0, *%w[galera-ctl bootstrap mysql/0 --accept-missing mysql/2])
       expect([forced.status, forced.out.scan(%r{^\[(\d)/7\]}).join.squeeze]).to match([0, /1234567\z/]), forced.to_s
-      expect(forced.text).to include('Recovered: mysql/0 was bootstrapped', 'Not joined', 'Excluded: mysql/2: it may have unreplicated commits'), forced.to_s
+      expect(forced.text).to include('Recovered: mysql/0 was bootstrapped', 'Not joined',
+                                     'Excluded: mysql/2: it may have unreplicated commits'),
+                             forced.to_s
       wait_healthy_among([0, 1])
-      expect(member_state(1)['epoch_history'].last).to include('bootstrapped_member' => 'mysql/0', 'excluded' => [a_string_starting_with('mysql/2:')])
+      expect(member_state(1)['epoch_history'].last)
+        .to include('bootstrapped_member' => 'mysql/0', 'excluded' => [a_string_starting_with('mysql/2:')])
       write(1, 'the excluded member does not have this')
       # mysql/2 has no commits that the others lack, so it may join.
       lab.power_on(2)
@@ -418,10 +443,17 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.power_on(0, 1)
       wait_detail('mysql/0', /--accept-missing mysql\/2/)
       lab.recreate(2, await: false)
-      wait_detail('mysql/0', %r{mysql/2 is empty now, and may have been the most advanced member.*--accept-missing mysql/2})
+      wait_detail('mysql/0',
+                  %r{mysql/2 is empty now, and may have been the most advanced member.*--accept-missing mysql/2})
       expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
-      expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'a write was seen on each', 'Excluded: mysql/2')]), forced.to_s
+      expect([forced.status, forced.text])
+        .to match([
+                    0,
+                    a_string_including('Recovered: mysql/1 was bootstrapped', 'a write was seen on each',
+                                       'Excluded: mysql/2')
+                  ]),
+            forced.to_s
       wait_healthy
       expect_nothing_lost
     end
@@ -443,7 +475,9 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.monit(1, 'unmonitor', 'galera-agent')
       lab.exec(1, '/var/vcap/jobs/galera-agent/bin/stop')
       start_all
-      [0, 2].each { |i| wait_detail("mysql/#{i}", %r{MembersUnreachable: mysql/1 \(its VM answers but its agent is not running\)}) }
+      [0, 2].each do |i|
+        wait_detail("mysql/#{i}", %r{MembersUnreachable: mysql/1 \(its VM answers but its agent is not running\)})
+      end
       sleep 3
       expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       lab.monit(1, 'start', 'galera-agent')

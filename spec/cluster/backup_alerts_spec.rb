@@ -27,7 +27,8 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
   end
 
   context 'with archived binlogs on a share' do
-    ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled))
+    ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS,
+                         properties: BackupHelpers::SHARE.merge(unscheduled))
 
     def segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.binlog.zst')]
 
@@ -66,14 +67,17 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
         expect(metrics(0)).to include("mariadb_galera_backup_recovery_window_broken 1\n")
         # The restore advice names the last transaction before the break as its target.
         window = overview.fetch('recovery_window')
-        expect_success(backup(0, 'restore', window['backup'], '--to-transaction', window['breaks'].first[/after transaction (\d+)/, 1]))
+        expect_success(backup(0, 'restore', window['backup'], '--to-transaction',
+                              window['breaks'].first[/after transaction (\d+)/, 1]))
       end
       wait('the warning to clear', 120) { warnings.none?(BackupHelpers::BROKEN_WINDOW_WARNING) }
       wait('status to show the gap', 30) { ctl(0, 'status').text.include?('starts after a gap') }
       expect([ctl(0, 'diagnose', '--once').text, backup(0, 'list').text]).to all(include('starts after a gap'))
-      expect(log(0, 'backup/galera-backup.log')).to match(/warn.*backup\.window_broken/i).and match(/warn.*backup\.window_starts_after_gap/i)
+      expect(log(0, 'backup/galera-backup.log'))
+        .to match(/warn.*backup\.window_broken/i).and match(/warn.*backup\.window_starts_after_gap/i)
 
-      key_hint = /key may have changed.*may be EMPTY\. Do not delete.*--no-authentication.*Restore without CredHub.*is ignored/
+      key_hint =
+        /key may have changed.*may be EMPTY\. Do not delete.*--no-authentication.*Restore without CredHub.*is ignored/
       File.write(unsigned = File.join(File.dirname(lost), 'unsigned.binlog.zst'), '')
       expect(error_text(backup(0, 'list'))).to match(key_hint)
       wait('status to suggest a changed key', 60) { ctl(0, 'status').text.match?(key_hint) }
@@ -85,7 +89,9 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
       expect(metrics(0)).to include("mariadb_galera_backup_job_running 1\n")
       with_job_stopped(0, 'backup') do
         wait('the status of the backup job to expire') { backup_status(0).empty? }
-        expect(ctl(0, 'status').text).to include('Backups: unknown: the backup job is stopped', 'warning BackupFailing: the backup job is not running', 'monit start backup')
+        expect(ctl(0, 'status').text).to include('Backups: unknown: the backup job is stopped',
+                                                 'warning BackupFailing: the backup job is not running',
+                                                 'monit start backup')
         expect(metrics(0)).to include("mariadb_galera_backup_job_running 0\n")
       end
       expect(warnings).not_to include(/the backup job is not running/)
@@ -93,7 +99,8 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
   end
 
   context "with backups on the members' own disks" do
-    ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 2, ops: BackupHelpers::OPS, properties: unscheduled)
+    ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 2, ops: BackupHelpers::OPS,
+                         properties: unscheduled)
 
     it 'warns of the local repository, and does not deny a backup whose member is unreachable' do
       take_and_verify(1)

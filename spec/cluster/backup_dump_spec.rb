@@ -5,10 +5,12 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'dumps, progress and error messages of the backup commands', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'bkdump', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: BackupHelpers::SHARE.merge(unscheduled, ClusterSpec::UNGUARDED))
+  ClusterSpec.with_lab(self, 'bkdump', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY,
+                       properties: BackupHelpers::SHARE.merge(unscheduled, ClusterSpec::UNGUARDED))
 
   # Trigger and routine headers as mariadb-dump writes them. In a row, they must survive the dump unchanged.
-  lookalike = "\nDELIMITER ;;\nCREATE DEFINER=`vcap`@`localhost` x\n/*!50003 CREATE*/ /*!50017 DEFINER=`vcap`@`localhost`*/"
+  lookalike =
+    "\nDELIMITER ;;\nCREATE DEFINER=`vcap`@`localhost` x\n/*!50003 CREATE*/ /*!50017 DEFINER=`vcap`@`localhost`*/"
 
   before(:context) do
     rows(0, <<~SQL)
@@ -39,10 +41,15 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
   def when_idle = wait('the backup job to be idle', 120) { yield.then { |result| result unless result.status == 3 } }
   def run_when_idle(*args) = when_idle { backup(0, *args) }
   def dump(*args) = run_when_idle('dump', @backup, *args)
-  def load_as_owner(dump) = lab.exec(0, *%w[mariadb --no-defaults -h 127.0.0.1 -u owner -px --binary-mode rescue], stdin: expect_success(dump).out)
+
+  def load_as_owner(dump)
+    lab.exec(0, *%w[mariadb --no-defaults -h 127.0.0.1 -u owner -px --binary-mode rescue],
+             stdin: expect_success(dump).out)
+  end
 
   def with_backup_config(**changes)
-    defaults = JSON.parse(lab.exec(0, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out).transform_keys(&:to_sym)
+    defaults = JSON.parse(lab.exec(0, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out)
+      .transform_keys(&:to_sym)
     configure_backup(**changes)
     yield
   ensure
@@ -83,12 +90,15 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
   end
 
   it 'warns that a dump leaves out old row versions, and includes them with --dump-history' do
-    expect(error_text(dump('--database', 'shop', '--table', 'prices'))).to match(/system-versioned tables: prices.*--dump-history/)
+    expect(error_text(dump('--database', 'shop', '--table', 'prices')))
+      .to match(/system-versioned tables: prices.*--dump-history/)
     dumped = dump('--database', 'shop', '--table', 'prices', '--dump-history')
     expect(error_text(dumped)).to include('BINLOG REPLAY')
     rows(0, 'GRANT BINLOG REPLAY ON *.* TO owner')
     expect_success(load_as_owner(dumped))
-    history = ->(database) { rows(0, "SELECT cents, row_start, row_end FROM #{database}.prices FOR SYSTEM_TIME ALL ORDER BY cents") }
+    history = lambda do |database|
+      rows(0, "SELECT cents, row_start, row_end FROM #{database}.prices FOR SYSTEM_TIME ALL ORDER BY cents")
+    end
     expect(history.call('rescue')).to eq(history.call('shop')).and have_attributes(size: 3)
   ensure
     lab.sql(0, 'REVOKE BINLOG REPLAY ON *.* FROM owner')
@@ -105,7 +115,8 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
       expect_success(lab.exec(0, 'pkill', '-STOP', '-x', 'mariadb-backup'))
       # Three times the size of the redo log.
       rows(0, 'SET wsrep_on = OFF, sql_log_bin = 0; CREATE TABLE rescue.busy (id INT PRIMARY KEY, b BLOB); ' \
-              "INSERT INTO rescue.busy SELECT seq, '' FROM rescue.seq_1_to_1000; #{(1..12).map { |n| "UPDATE rescue.busy SET b = REPEAT('#{n % 10}a', 2000 + #{n})" }.join('; ')}")
+              "INSERT INTO rescue.busy SELECT seq, '' FROM rescue.seq_1_to_1000; " \
+              "#{(1..12).map { |n| "UPDATE rescue.busy SET b = REPEAT('#{n % 10}a', 2000 + #{n})" }.join('; ')}")
     ensure
       lab.exec(0, 'pkill', '-CONT', '-x', 'mariadb-backup')
     end
@@ -125,16 +136,24 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
 
   it 'says what take is waiting for while writes are stalled' do
     holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = 'SELECT SLEEP(60)'"
-    rows(0, "CREATE TABLE rescue.locked (id INT PRIMARY KEY); CREATE USER locker IDENTIFIED BY 'p'; GRANT ALL ON rescue.* TO locker")
+    rows(0,
+         "CREATE TABLE rescue.locked (id INT PRIMARY KEY); CREATE USER locker IDENTIFIED BY 'p'; " \
+         'GRANT ALL ON rescue.* TO locker')
     client = %W[mariadb --no-defaults --socket=#{Lab::SOCKET} --user=locker --password=p]
-    sessions = [Thread.new { lab.exec(0, *client, '-e', 'LOCK TABLES rescue.locked READ; SELECT SLEEP(60)', limit: 90) }]
+    sessions = [
+      Thread.new { lab.exec(0, *client, '-e', 'LOCK TABLES rescue.locked READ; SELECT SLEEP(60)', limit: 90) }
+    ]
     session = wait('the lock to be taken') { value(0, holder) }
     sessions << Thread.new { lab.sql(0, 'ALTER TABLE rescue.locked ADD b INT', limit: 90) }
     wait('the ALTER to wait') { lab.sql(0, 'SHOW PROCESSLIST').out.include?('metadata lock') }
     output = lab.vm(0).path('/tmp/take.err')
     File.write(output, '')
-    taking = Thread.new { when_idle { lab.exec(0, 'sh', '-c', "#{BackupHelpers::RUN} take 2>/tmp/take.err", limit: 240) } }
-    wait('take to name the blocked statement', 30) { File.read(output).split.join(' ').match?(/Waiting for the server.*writes have been blocked.*ALTER TABLE/) }
+    taking = Thread.new do
+      when_idle { lab.exec(0, 'sh', '-c', "#{BackupHelpers::RUN} take 2>/tmp/take.err", limit: 240) }
+    end
+    wait('take to name the blocked statement', 30) do
+      File.read(output).split.join(' ').match?(/Waiting for the server.*writes have been blocked.*ALTER TABLE/)
+    end
     rows(0, "KILL #{session}")
     expect_success(taking.value)
   ensure

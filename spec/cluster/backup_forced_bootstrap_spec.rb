@@ -5,7 +5,8 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'backups after a forced bootstrap', type: :cluster do
   include BackupHelpers
   yearly = { 'backup.schedule' => '0 0 1 6 *', 'backup.verify_schedule' => '0 0 1 6 *' }
-  ClusterSpec.with_lab(self, 'bkforced', rebuild_on_failure: false, nodes: 3, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: BackupHelpers::SHARE.merge(yearly))
+  ClusterSpec.with_lab(self, 'bkforced', rebuild_on_failure: false, nodes: 3, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY,
+                       properties: BackupHelpers::SHARE.merge(yearly))
 
   def insert(instance, ids) = ids.each { |id| rows(instance, "INSERT INTO shop.orders VALUES (#{id})") }
   def backup_names = backup_status(0).fetch('backups', []).map { |it| it['name'] }
@@ -14,7 +15,9 @@ RSpec.describe 'backups after a forced bootstrap', type: :cluster do
   # Dumps the end of the binlogs, as soon as no backup or verification is running.
   def dump(*name)
     result = nil
-    wait('the backup job to be idle', 120) { (result = backup(0, 'dump', *name, '--to-end', '--database', 'shop')).status != 3 || !sleep(1) }
+    wait('the backup job to be idle', 120) do
+      (result = backup(0, 'dump', *name, '--to-end', '--database', 'shop')).status != 3 || !sleep(1)
+    end
     expect_success(result)
   end
 
@@ -30,12 +33,18 @@ RSpec.describe 'backups after a forced bootstrap', type: :cluster do
     [0, 1].each { |i| lab.monit(i, 'start', 'all') }
     # The warning lasts only until a new backup is taken.
     with_program_held([0, 1], 'mariadb-backup', only: '$* == *--backup*') do
-      wait('the forced bootstrap', 60) { ctl(1, 'bootstrap', 'mysql/1', '--accept-missing', 'mysql/2', limit: 60).status.zero? }
+      wait('the forced bootstrap', 60) do
+        ctl(1, 'bootstrap', 'mysql/1', '--accept-missing', 'mysql/2', limit: 60).status.zero?
+      end
       wait_healthy_among([0, 1])
       insert(0, 200..202)
-      wait('the warning') { ctl(0, 'status').text.match?(/warning BackupNeeded: commits after .* a branch that the cluster abandoned/) }
+      wait('the warning') do
+        ctl(0, 'status').text.match?(/warning BackupNeeded: commits after .* a branch that the cluster abandoned/)
+      end
     end
-    wait('the warning to clear after a new backup', 120) { backup_names.last != old && warnings.none?(BackupHelpers::BROKEN_WINDOW_WARNING) }
+    wait('the warning to clear after a new backup', 120) do
+      backup_names.last != old && warnings.none?(BackupHelpers::BROKEN_WINDOW_WARNING)
+    end
 
     plan = expect_success(backup(0, 'restore', old, '--to-end')).text
     expect(plan).to match(%r{mysql/0 seqno \d+ to \d+}).and include('ends on a branch that the cluster abandoned')

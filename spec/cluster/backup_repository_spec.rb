@@ -8,8 +8,10 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   include BackupHelpers
   identity = Lab.run!('age-keygen')[/^AGE-SECRET-KEY.*/]
   recipient = Lab.run!('age-keygen', '-y', stdin_data: identity).chomp
-  properties = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.encryption' => { 'recipients' => [recipient], 'identity' => identity } }
-  ClusterSpec.with_lab(self, 'bkrepo', nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(properties))
+  properties = { 'backup.schedule' => '', 'backup.verify_schedule' => '',
+                 'backup.encryption' => { 'recipients' => [recipient], 'identity' => identity } }
+  ClusterSpec.with_lab(self, 'bkrepo', nodes: 1, ops: BackupHelpers::BINLOG_OPS,
+                       properties: BackupHelpers::SHARE.merge(properties))
 
   let(:deployment) { "d#{SecureRandom.hex(4)}" }
   let(:repository) { File.join(lab.dir, 'share/backups', deployment) }
@@ -21,7 +23,13 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   def backup_names = Dir["#{repository}/full/*/backup.json"].map { |file| File.basename(File.dirname(file)) }.sort
   def segment_files = Dir["#{repository}/logs/*/*.age"].sort
   def failures = backup_status(0).fetch('failures', []).map { |failure| failure['reason'] }.join("\n")
-  def wait_backups(count) = wait("#{count} backups", 120) { backup_names.size >= count && backup_status(0).fetch('running_task', :unknown).nil? }
+
+  def wait_backups(count)
+    wait("#{count} backups", 120) do
+      backup_names.size >= count && backup_status(0).fetch('running_task', :unknown).nil?
+    end
+  end
+
   def stop_job = expect_success(lab.exec(0, '/var/vcap/jobs/backup/bin/stop'))
 
   # The daemon starts a task that is due after four polls, one second apart.
@@ -34,7 +42,9 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   # Creates a database whose table has a comment. Returns the segment that holds the statement, once it is archived.
   def archive_table(database)
     rows(0, "CREATE DATABASE #{database}; CREATE TABLE #{database}.t (id INT PRIMARY KEY) COMMENT 'from the cluster'")
-    wait('the table to be archived') { segment_files.find { |file| pipe(decode, File.binread(file)).include?("#{database}.t") } }
+    wait('the table to be archived') do
+      segment_files.find { |file| pipe(decode, File.binread(file)).include?("#{database}.t") }
+    end
   end
 
   # Changes the comment in a binlog, and corrects the checksum of its event.
@@ -52,14 +62,16 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   def member_config_named(cluster)
     config = JSON.parse(lab.exec(0, 'cat', '/var/vcap/jobs/mariadb/config/member.yml').out)
     config['cluster']['name'] = cluster
-    expect_success(lab.exec(0, 'sh', '-c', 'cat >"$0"; chmod 644 "$0"', path = "/var/vcap/jobs/mariadb/config/#{cluster}.yml", stdin: config.to_json))
+    expect_success(lab.exec(0, 'sh', '-c', 'cat >"$0"; chmod 644 "$0"',
+                            path = "/var/vcap/jobs/mariadb/config/#{cluster}.yml", stdin: config.to_json))
     path
   end
 
   # Each example has its own repository, in which the daemon takes the first backup.
   def start_repository(**changes)
     expect_success(lab.exec(0, 'sh', '-c', 'rm -f /var/vcap/sys/run/backup/*.failed'))
-    configure_backup(deployment: deployment, member: '/var/vcap/jobs/mariadb/config/member.yml', archive_binlogs: true, keep: 7, keep_for: '6d', **changes)
+    configure_backup(deployment: deployment, member: '/var/vcap/jobs/mariadb/config/member.yml', archive_binlogs: true,
+                     keep: 7, keep_for: '6d', **changes)
     wait_backups(1)
     backup_names.first
   end
@@ -96,7 +108,8 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
       expect(status_and_error(result)).to match([1, /data.mbstream.zst.age is damaged or forged: it has no MAC/])
     end
 
-    File.write(manifest, File.read(manifest).sub(/"sha256": "\h+"/, %("sha256": "#{Digest::SHA256.file(data).hexdigest}")))
+    File.write(manifest,
+               File.read(manifest).sub(/"sha256": "\h+"/, %("sha256": "#{Digest::SHA256.file(data).hexdigest}")))
     expect(status_and_error(backup(0, 'restore', name))).to match([1, /backup.json is ignored, because it is forged/])
   end
 
@@ -113,12 +126,15 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     FileUtils.cp(segment, segment.sub(/-\d{12}-/, '-999999999999-'))
     configure_backup
     expect_no_new_backup
-    expect(error_text(expect_success(backup(0, 'take')))).to include('backup 29990101T000000Z-mysql-0 fails authentication')
+    expect(error_text(expect_success(backup(0, 'take'))))
+      .to include('backup 29990101T000000Z-mysql-0 fails authentication')
     expect(wait_warning('BackupRepositoryFault', /failed to remove old backups/)).to include('29990101T000000Z-mysql-0')
     expect(backup_names).to include(name)
     expect(JSON.parse(backup(0, 'list', '--json').out)['backups'].size).to eq(2)
-    expect(wait_warning('BackupRepositoryFault', /failed to authenticate/)).to match(/3 files, such as .* are ignored, because they are forged/)
-    expect(error_text(expect_success(backup(0, 'remove', '29990101T000000Z-mysql-0')))).to include('backup 29990102T000000Z-mysql-0 fails')
+    expect(wait_warning('BackupRepositoryFault', /failed to authenticate/))
+      .to match(/3 files, such as .* are ignored, because they are forged/)
+    expect(error_text(expect_success(backup(0, 'remove', '29990101T000000Z-mysql-0'))))
+      .to include('backup 29990102T000000Z-mysql-0 fails')
   end
 
   it 'reads old backups after a key rotation or the loss of the key, and keeps them' do
@@ -137,21 +153,25 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     expect(%w[take verify].map { |command| backup(0, command, '--no-authentication').status }).to eq([2, 2])
     plan = backup(0, 'restore', name, '--to-end', '--authentication-key', '/dev/stdin', stdin: "#{old_key}\n")
     expect(command_from_plan(plan)).to include('--authentication-key', '/dev/stdin')
-    expect(expect_success(backup(0, 'dump', name, '--to-end', '--database', deployment, '--no-authentication')).out).to include('from the cluster')
+    expect(expect_success(backup(0, 'dump', name, '--to-end', '--database', deployment, '--no-authentication')).out)
+      .to include('from the cluster')
     expect(log(0, 'backup/galera-backup.log')).not_to include(old_key)
   end
 
   it 'restores a BBR artifact or the backups of a lost deployment only with their key' do
     name, old_key = start_repository, job_config.fetch('authentication_key')
     artifact = "/var/vcap/store/#{deployment}"
-    bbr = ->(script) { lab.exec(0, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => artifact }, limit: 240) }
+    bbr = lambda do |script|
+      lab.exec(0, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => artifact }, limit: 240)
+    end
     configure_backup(deployment: "#{deployment}-new", archive_binlogs: false, bbr: true)
     expect_success(bbr.('backup'))
     configure_backup(authentication_key: SecureRandom.alphanumeric(30), old_authentication_keys: [])
 
     restore = ['restore', '--from-deployment', deployment]
     expect(status_and_error(backup(0, *restore))).to match([1, /signed with another authentication key/])
-    expect(command_from_plan(backup(0, *restore, '--authentication-key', '/dev/stdin', stdin: old_key))).to include(name)
+    expect(command_from_plan(backup(0, *restore, '--authentication-key', '/dev/stdin', stdin: old_key)))
+      .to include(name)
     expect(status_and_error(bbr.('restore'))).to match([1, /Add the artifact's key to authentication.old_keys/])
     configure_backup(old_authentication_keys: [old_key])
     expect_success(bbr.('restore'))
@@ -166,7 +186,8 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     configure_backup(member: member_config_named('renamed'))
     write(0, 'in the renamed cluster')
     [%w[take], ['remove', name]].each do |command|
-      expect(status_and_error(backup(0, *command))).to match([1, /belongs to cluster galera, so cluster renamed does not change it/])
+      expect(status_and_error(backup(0, *command)))
+        .to match([1, /belongs to cluster galera, so cluster renamed does not change it/])
     end
     expect_no_new_backup
     expect(Dir["#{repository}/**/*"]).to eq(files)

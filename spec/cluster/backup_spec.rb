@@ -5,27 +5,39 @@ require_relative 'support/concurrent_ddl'
 
 RSpec.describe 'backups to a directory', type: :cluster do
   include BackupHelpers
-  unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s', 'backup.bbr.enabled' => true }
+  unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s',
+                  'backup.bbr.enabled' => true }
   ClusterSpec.with_lab(self, 'backup', ops: Lab::OpsFiles.default('backup', 'backup-local'), properties: unscheduled)
 
   def stored_backups(instance = 2) = Dir[lab.vm(instance).store('backups/*/full/*')]
-  def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
+
+  def bbr(instance, script)
+    lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}",
+             env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
+  end
 
   it 'takes a backup on one member under write load, and verifies it with the verify errand', :gate do
-    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2)')
+    rows(0,
+         'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2)')
     # A table is checksummed only if the source member has not just changed it.
     rows(2, 'SET SESSION wsrep_sync_wait=1; SELECT id FROM shop.prices; DO SLEEP(2)')
-    wait('all backup jobs to run and warn that no backup is verified') { lab.members.all? { |i| backup_status(i).any? } && warnings.any?(/BackupNeeded: no backup .* has been verified/) }
+    wait('all backup jobs to run and warn that no backup is verified') do
+      lab.members.all? { |i| backup_status(i).any? } && warnings.any?(/BackupNeeded: no backup .* has been verified/)
+    end
     results = nil
     under_load(0) { results = lab.run_errand('backup') }
-    expect(results.values.map { |it| expect_success(it).out }).to match([/\Amysql.2 is assigned to take the backup/, /\Amysql.2 is assigned to take the backup/, /Taken: /])
+    expect(results.values.map { |it| expect_success(it).out })
+      .to match([/\Amysql.2 is assigned to take the backup/, /\Amysql.2 is assigned to take the backup/, /Taken: /])
     manifest = JSON.parse(File.read(File.join(stored_backups.max, 'backup.json'))).fetch('content')
-    expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'), 'table_checksums' => [include('table' => 'prices', 'rows' => 2)])
+    expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'),
+                                'table_checksums' => [include('table' => 'prices', 'rows' => 2)])
     expect(log(0, 'mariadb/mariadb.err.log')).to match(%r{\(mysql-2\) desyncs itself})
     wait_healthy
-    expect(lab.run_errand('verify').values.map { |it| expect_success(it).out }).to match([/is assigned to verify/, /is assigned to verify/, /Verified: /])
+    expect(lab.run_errand('verify').values.map { |it| expect_success(it).out })
+      .to match([/is assigned to verify/, /is assigned to verify/, /Verified: /])
     expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Verified +20/m)
-    expect(JSON.parse(backup(2, 'list', '--json').out)['backups'].first).to include('name' => manifest['name'], 'verification' => include('passed' => true))
+    expect(JSON.parse(backup(2, 'list', '--json').out)['backups'].first)
+      .to include('name' => manifest['name'], 'verification' => include('passed' => true))
     expect(extra_store_entries(2)).to eq([])
     wait('the warning to clear') { backup_warnings in [BackupHelpers::LOCAL_REPOSITORY_WARNING] }
     expect(ctl(0, 'status').text).to match(/Backups: recoverable from .* verified up to 20/)
@@ -49,17 +61,23 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(expect_success(lab.run_errand('backup', instance: 1).values.first).text).to include('Taken: ')
     name = File.basename((stored_backups(1) - before).fetch(0))
     wait('mysql/1 to report the backup') { backup_status(1)['backups']&.any? { |it| it['name'] == name } }
-    %w[list restore].each { |command| expect(error_text(backup(2, command))).to include("mysql/1 has backup #{name}", 'bosh ssh mysql/1') }
-    expect(lab.run_errand('verify').values.map { |it| expect_success(it).text }).to match([/mysql.1 has finished/, /Verified: #{name}/, /mysql.1 has finished/])
+    %w[list restore].each do |command|
+      expect(error_text(backup(2, command))).to include("mysql/1 has backup #{name}", 'bosh ssh mysql/1')
+    end
+    expect(lab.run_errand('verify').values.map { |it| expect_success(it).text })
+      .to match([/mysql.1 has finished/, /Verified: #{name}/, /mysql.1 has finished/])
   ensure
     (stored_backups(1) - before).each { |folder| FileUtils.rm_r(folder) }
     wait('mysql/1 to report no backup') { backup_status(1)['backups']&.empty? }
   end
 
   it 'takes and verifies a backup despite invalid UTF-8 in names and statements, without crashing the agent' do
-    with_invalid_utf8 = ->(statement) { "SET NAMES utf8mb3; EXECUTE IMMEDIATE _utf8mb3 X'#{statement.b.gsub('?', "\xED\xA0\x80".b).unpack1('H*')}'" }
+    with_invalid_utf8 = lambda do |statement|
+      "SET NAMES utf8mb3; EXECUTE IMMEDIATE _utf8mb3 X'#{statement.b.gsub('?', "\xED\xA0\x80".b).unpack1('H*')}'"
+    end
     agent = lab.vm(2).processes('galera-agent')
-    ['CREATE DATABASE `?`', 'CREATE TABLE `?`.`?` (a INT PRIMARY KEY)', "SELECT SLEEP(8) FROM DUAL WHERE '?' <> ''"].each { |statement| rows(2, with_invalid_utf8.(statement)) }
+    ['CREATE DATABASE `?`', 'CREATE TABLE `?`.`?` (a INT PRIMARY KEY)', "SELECT SLEEP(8) FROM DUAL WHERE '?' <> ''"]
+      .each { |statement| rows(2, with_invalid_utf8.(statement)) }
     take_backup(2)
     expect_success(backup(2, 'verify'))
     expect(log(2, 'galera-agent/galera-agent.log')).not_to include('panicked')
@@ -82,9 +100,11 @@ RSpec.describe 'backups to a directory', type: :cluster do
   it 'verifies on a fresh scratch server when a killed run has left one with other data' do
     take_backup(2)
     socket = '/var/vcap/sys/run/backup/scratch.sock'
-    orphan = "/var/vcap/packages/#{lab.series.package}/bin/mariadbd --no-defaults --datadir=$(mktemp -d) --socket=#{socket} " \
+    orphan = "/var/vcap/packages/#{lab.series.package}/bin/mariadbd --no-defaults --datadir=$(mktemp -d) " \
+             "--socket=#{socket} " \
              '--skip-networking --skip-grant-tables --innodb-log-file-size=4M'
-    expect_success(lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c', "setsid #{orphan} >/dev/null 2>&1 &"))
+    expect_success(lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c',
+                            "setsid #{orphan} >/dev/null 2>&1 &"))
     wait('the orphaned server to listen') { lab.exec(2, 'test', '-S', socket).ok? }
     expect_success(backup(2, 'verify'))
     expect(lab.exec(2, 'pgrep', '-f', '[s]cratch.sock').out).to eq('')
@@ -100,7 +120,9 @@ RSpec.describe 'backups to a directory', type: :cluster do
     end
     expect_success(stop.value)
     wait('mariadb-backup to exit with the run') { !lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? }
-    wait('the warning BackupFailing') { ctl(0, 'status').text.include?('BackupFailing: mysql/2: failed to take the backup: the process was killed') }
+    wait('the warning BackupFailing') do
+      ctl(0, 'status').text.include?('BackupFailing: mysql/2: failed to take the backup: the process was killed')
+    end
     interrupted = with_backup_held(2) { lab.kill(2) }
     expect(status_and_error(interrupted)).to match([1, /mariadb-backup ended with/])
     expect(stored_backups).to eq(before)
@@ -127,7 +149,9 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_success(result)
     expect(log(2, 'backup/mariadb-backup.log')).to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect_success(backup(2, 'verify'))
-    { 'ch_again' => 'again', 'ch_to' => 'moved' }.each { |name, row| expect(expect_success(backup(2, 'dump', '--database', name)).out).to include("('#{row}')") }
+    { 'ch_again' => 'again', 'ch_to' => 'moved' }.each do |name, row|
+      expect(expect_success(backup(2, 'dump', '--database', name)).out).to include("('#{row}')")
+    end
     expect(error_text(backup(2, 'dump', '--database', 'ch_late'))).to include('Unknown database')
     rows(2, ConcurrentDdl::CLEANUP)
   end
@@ -160,7 +184,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(plan.out.lines.map { |line| line.chomp.size }.max).to be <= 80
     expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: at most 3 transactions})
     command = command_from_plan(plan)
-    expect([command - [name], command - ['--stop-the-cluster'], [*command[..-2], 'other']].map { |args| backup(2, *args).status }).to eq([2, 3, 3])
+    expect([command - [name], command - ['--stop-the-cluster'], [*command[..-2], 'other']]
+             .map { |args| backup(2, *args).status }).to eq([2, 3, 3])
 
     kill_on_output('Stopping all members', 2, *command)
     wait('the unpacked files to be removed') { extra_store_entries(2).empty? }
@@ -168,8 +193,11 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_ledger(ledger.dup)
 
     kill_on_output('Bootstrapping the cluster', 2, *command)
-    status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo the restore') } }
-    expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data')
+    status = wait('status to ask for an operator decision') do
+      ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo the restore') }
+    end
+    expect(status.text)
+      .to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data')
     expect(ctl(0, 'diagnose', '--once').text).to include("#{BackupHelpers::RUN} restore")
     first, second = status.out.scan(%r{^ +(galera-ctl (?:bootstrap|rejoin) .*?)(?: &&)?$}).flatten
     expect_success(lab.exec(2, *first.split, limit: 120))
@@ -195,7 +223,9 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.exec(2, 'pkill', '-CONT', '-x', 'galera-backup')
     wait_healthy_among([0, 1])
     write(0, 'during the partition')
-    wait('the restore to wait for the unreachable members') { log(2, 'backup/galera-bootstrap.log').include?('can no longer be fenced') }
+    wait('the restore to wait for the unreachable members') do
+      log(2, 'backup/galera-bootstrap.log').include?('can no longer be fenced')
+    end
     expect(lab.mariadbd(2)).to be_nil
     lab.heal
     expect([run.value.status, run.value.text]).to match([1, /the restore was aborted.*came back with the old data/])
@@ -208,19 +238,29 @@ RSpec.describe 'backups to a directory', type: :cluster do
   end
 
   it 'backs up and restores one artifact through the BBR scripts', :gate do
-    expect(lab.members.map { |i| YAML.safe_load(expect_success(bbr(i, 'metadata')).out)['skip_bbr_scripts'] }).to eq([false, false, false])
+    expect(lab.members.map { |i| YAML.safe_load(expect_success(bbr(i, 'metadata')).out)['skip_bbr_scripts'] })
+      .to eq([false, false, false])
     expect_success(lab.exec(2, 'sh', '-c', 'umask 077; mkdir -p /var/vcap/store/bbr-backup/backup'))
     %w[pre-backup-lock backup post-backup-unlock].each { |script| expect_success(bbr(2, script)) }
     backed_up = ledger.dup
     write(0, 'after the artifact')
-    expect_success(lab.exec(2, 'sh', '-ec', 'cd /var/vcap/store/bbr-backup; tar -C backup -cf ../artifact .; rm -r backup; mkdir backup; tar -C backup -xf ../artifact'))
+    expect_success(lab.exec(2, 'sh', '-ec',
+                            'cd /var/vcap/store/bbr-backup; tar -C backup -cf ../artifact .; rm -r backup; ' \
+                            'mkdir backup; tar -C backup -xf ../artifact'))
     %w[pre-restore-lock restore post-restore-unlock].each { |script| expect_success(bbr(2, script)) }
     expect_ledger(backed_up)
   end
 
   # The backups on the same disk stay as they are, like a repository outside the VM.
-  def snapshot(instance) = lab.vm(instance).with_disk { |disk| Lab.run!('cp', '-a', "#{disk}/mariadb", "#{disk}/mariadb.snapshot") }
-  def roll_back(instance) = lab.vm(instance).with_disk { |disk| FileUtils.rm_r("#{disk}/mariadb") && File.rename("#{disk}/mariadb.snapshot", "#{disk}/mariadb") }
+  def snapshot(instance)
+    lab.vm(instance).with_disk { |disk| Lab.run!('cp', '-a', "#{disk}/mariadb", "#{disk}/mariadb.snapshot") }
+  end
+
+  def roll_back(instance)
+    lab.vm(instance).with_disk do |disk|
+      FileUtils.rm_r("#{disk}/mariadb") && File.rename("#{disk}/mariadb.snapshot", "#{disk}/mariadb")
+    end
+  end
 
   # Covers: G14
   it 'warns when all disks were rolled back to snapshots, which only the backups reveal' do
@@ -230,13 +270,16 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.members.each { |i| snapshot(i) }
     lab.power_on(0, 1, 2)
     wait_healthy
-    rows(2, "CREATE TABLE ledger.later (a INT PRIMARY KEY); #{Array.new(50) { |n| "INSERT INTO ledger.later VALUES (#{n})" }.join('; ')}")
+    rows(2,
+         'CREATE TABLE ledger.later (a INT PRIMARY KEY); ' \
+         "#{Array.new(50) { |n| "INSERT INTO ledger.later VALUES (#{n})" }.join('; ')}")
     name = take_backup(2)
     lab.power_off(0, 1, 2)
     lab.members.each { |i| roll_back(i) }
     lab.power_on(0, 1, 2)
     wait_healthy
-    expect(wait_warning('PossibleDataLoss', /\Abackup /)).to include("backup #{name} has transactions that this cluster lacks")
+    expect(wait_warning('PossibleDataLoss', /\Abackup /))
+      .to include("backup #{name} has transactions that this cluster lacks")
   end
 
   # Covers: G14
@@ -251,8 +294,10 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(backup(2, *(command - %w[--accept-missing mysql/0])).status).to eq(3)
     expect_success(backup(2, *command))
     lab.power_on(0)
-    expect(wait('the excluded member to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include("JoinRefused: this member's state UUID")
-    expect(expect_success(ctl(0, 'rejoin', '--abandon-data')).text).to include("Backups: no backup contains the cluster's current data")
+    expect(wait('the excluded member to refuse to join') { supervisor(0)&.dig('join_refusal') })
+      .to include("JoinRefused: this member's state UUID")
+    expect(expect_success(ctl(0, 'rejoin', '--abandon-data')).text)
+      .to include("Backups: no backup contains the cluster's current data")
     expect_ledger(ledger.dup)
 
     wait_sst_flushed
@@ -264,10 +309,15 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.power_off(0, 1, 2)
     [0, 1].each { |i| roll_back(i) }
     lab.power_on(0, 1, 2)
-    status = wait('diagnose to ask for an operator decision') { ctl(2, 'diagnose', '--once').then { |it| it.text if it.text.match?(/BootstrapUnsafe.*different state UUIDs.*galera-ctl bootstrap mysql/) } }
+    status = wait('diagnose to ask for an operator decision') do
+      ctl(2, 'diagnose', '--once').then do |it|
+        it.text if it.text.match?(/BootstrapUnsafe.*different state UUIDs.*galera-ctl bootstrap mysql/)
+      end
+    end
     lab.exec(2, *status[%r{galera-ctl bootstrap mysql/2( --accept-missing mysql/\d)*}].split, limit: 120)
     wait_healthy_among([1, 2])
     expect_nothing_lost([1, 2])
-    expect(wait('mysql/0 to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include("JoinRefused: this member's state UUID")
+    expect(wait('mysql/0 to refuse to join') { supervisor(0)&.dig('join_refusal') })
+      .to include("JoinRefused: this member's state UUID")
   end
 end

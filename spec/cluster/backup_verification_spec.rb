@@ -5,7 +5,8 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'backup verification and retention', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'bkverify', nodes: 1, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY, properties: BackupHelpers::SHARE.merge(unscheduled),
+  ClusterSpec.with_lab(self, 'bkverify', nodes: 1, ops: BackupHelpers::BINLOG_OPS_WITH_PROXY,
+                       properties: BackupHelpers::SHARE.merge(unscheduled),
                                          rebuild_on_failure: false)
 
   let(:sandbox_id) { '65530' }
@@ -16,7 +17,11 @@ RSpec.describe 'backup verification and retention', type: :cluster do
   def stored_backups = Dir[File.join(lab.dir, 'share/backups/*/full/*')]
   def newest_verification = JSON.parse(backup(0, 'list', '--json').out)['backups'].first['verification']
   def wait_idle = wait('the backup job to be idle') { !sh('test -e /var/vcap/sys/run/backup/run.pid').ok? }
-  def staged_files = sh('find /var/vcap/store/mariadb.verifying -mindepth 1; ls -d /var/vcap/store/mariadb/data.*').out.split
+
+  def staged_files
+    sh('find /var/vcap/store/mariadb.verifying -mindepth 1; ls -d /var/vcap/store/mariadb/data.*').out.split
+  end
+
   def sandbox_processes = sh("pgrep -a -u #{sandbox_id}").out.lines
   def process_status(text) = text.scan(/^(\w+):[ \t]*(.*)/).to_h.transform_values(&:split)
 
@@ -29,10 +34,12 @@ RSpec.describe 'backup verification and retention', type: :cluster do
   end
 
   def expect_sandboxed(status)
-    expect(status).to include('Uid' => [sandbox_id] * 4, 'Gid' => [sandbox_id] * 4, 'Groups' => [], 'CapPrm' => ['0' * 16], 'NoNewPrivs' => ['1'])
+    expect(status).to include('Uid' => [sandbox_id] * 4, 'Gid' => [sandbox_id] * 4, 'Groups' => [],
+                              'CapPrm' => ['0' * 16], 'NoNewPrivs' => ['1'])
   end
 
-  # Calls `start` on a thread, and suspends the scratch server that it causes while the block runs. Returns the result of `start`.
+  # Calls `start` on a thread, and suspends the scratch server that it causes while the block runs. Returns the result
+  # of `start`.
   def with_scratch_server_suspended(start)
     run = nil
     suspend = '[[ $* == *scratch.sock* ]] && mkdir /tmp/suspended 2>/dev/null && kill -STOP $$'
@@ -56,13 +63,15 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     actions = {
       'read a public file' => 'cat /etc/passwd',
       'read the data' => "cat #{live_file}",
-      'connect to the server' => "python3 -c \"import socket; socket.socket(socket.AF_UNIX).connect('#{live_socket}')\"",
+      'connect to the server' =>
+        "python3 -c \"import socket; socket.socket(socket.AF_UNIX).connect('#{live_socket}')\"",
       'read the administrator password' => 'cat /var/vcap/sys/run/mariadb/mysqld.admin.cnf',
       'read the keys' => 'cat /var/vcap/jobs/backup/config/galera-backup.yml',
       'read member.yml' => 'cat /var/vcap/jobs/mariadb/config/member.yml',
       'read the repository' => 'cat /var/vcap/share/backups/*/full/*/backup.json',
       # The kernel applies its ptrace check to these links.
-      'inspect the parent' => "readlink /proc/#{status['PPid'].first}/exe /proc/#{status['PPid'].first}/task/*/exe | grep -q ."
+      'inspect the parent' =>
+        "readlink /proc/#{status['PPid'].first}/exe /proc/#{status['PPid'].first}/task/*/exe | grep -q ."
     }
     as_process = ['setpriv', "--reuid=#{status['Uid'][1]}", "--regid=#{status['Gid'][1]}", groups]
     actions.select { |_, command| lab.exec(0, *as_process, 'sh', '-c', command, chdir: '/').ok? }.keys
@@ -72,13 +81,15 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     expect(permitted_actions(pid)).to eq(['read a public file'])
     expect_sandboxed(process_status(sh("cat /proc/#{pid}/status").out))
     expect_success(sh('pgrep -x galera-backup')).out.split.each do |process|
-      expect(process_status(sh("cat /proc/#{process}/status").out)).to include('Uid' => all(satisfy { |id| id != '0' }), 'CapPrm' => ['0' * 16])
+      expect(process_status(sh("cat /proc/#{process}/status").out))
+        .to include('Uid' => all(satisfy { |id| id != '0' }), 'CapPrm' => ['0' * 16])
     end
   end
 
   it 'runs the scratch server of a manual verification and of the errand without access to the member' do
     [-> { backup(0, 'verify') }, -> { lab.run_errand('verify').values.first }].each do |start|
-      expect(expect_success(with_scratch_server_suspended(start) { |pid| expect_isolated(pid) }).text).to include('Verified: ')
+      expect(expect_success(with_scratch_server_suspended(start) { |pid| expect_isolated(pid) }).text)
+        .to include('Verified: ')
     end
     expect(staged_files).to eq([])
   end
@@ -95,7 +106,8 @@ RSpec.describe 'backup verification and retention', type: :cluster do
       end
     end
     files = sh('ls /tmp/status.*').out.split
-    expect(files.map { |file| file.split('.')[1] }.tally).to match('mbstream' => be >= 1, 'mariadb-backup' => be >= 1, 'mariadbd' => be >= 2)
+    expect(files.map { |file| file.split('.')[1] }.tally)
+      .to match('mbstream' => be >= 1, 'mariadb-backup' => be >= 1, 'mariadbd' => be >= 2)
     files.each { |file| expect_sandboxed(process_status(sh("cat #{file}").out)) }
   ensure
     sh('rm -f /tmp/status.*')
@@ -122,7 +134,9 @@ RSpec.describe 'backup verification and retention', type: :cluster do
   it 'removes the processes and files of a killed verification, even if they resist' do
     resist = '[[ $* == *scratch.sock* ]] && { mkdir -p locked/in; chmod 0 locked/in locked; setsid sleep 600 & }'
     with_program_wrapper(0, 'mariadbd', resist) do
-      with_scratch_server_suspended(-> { backup(0, 'verify') }) { |pid| expect_success(sh("kill -KILL $(ps -o ppid= #{pid})")) }
+      with_scratch_server_suspended(-> { backup(0, 'verify') }) do |pid|
+        expect_success(sh("kill -KILL $(ps -o ppid= #{pid})"))
+      end
     end
     wait('the files to be removed') { staged_files.empty? }
     expect(sh('pgrep -f "^sleep 600|[s]cratch.sock"').out).to eq('')
@@ -146,24 +160,33 @@ RSpec.describe 'backup verification and retention', type: :cluster do
   it 'does not write through a link that the unpacked backup contains' do
     victim = '/var/vcap/store/mariadb/victim'
     expect_success(sh("echo intact >#{victim}; chown vcap #{victim}"))
-    result = with_program_wrapper(0, 'mbstream', "cat >/dev/null; ln -s #{victim} \"${@: -1}/backup-my.cnf\"; exit 0") { backup(0, 'verify') }
+    result = with_program_wrapper(
+      0, 'mbstream', "cat >/dev/null; ln -s #{victim} \"${@: -1}/backup-my.cnf\"; exit 0"
+    ) { backup(0, 'verify') }
     expect([result.status, sh("cat #{victim}").out]).to eq([1, "intact\n"])
   ensure
     sh("rm -f #{victim}")
   end
 
   it 'reports tables that are broken in the cluster, and fails for a table that is broken only in the backup' do
-    rows(0, 'CREATE DATABASE shop; USE shop; CREATE TABLE good (id INT PRIMARY KEY); CREATE TABLE discarded (id INT PRIMARY KEY); ' \
+    rows(0,
+         'CREATE DATABASE shop; USE shop; CREATE TABLE good (id INT PRIMARY KEY); ' \
+         'CREATE TABLE discarded (id INT PRIMARY KEY); ' \
             'ALTER TABLE discarded DISCARD TABLESPACE')
-    rows(0, 'SET SESSION wsrep_on = OFF, sql_log_bin = OFF, enforce_storage_engine = NULL; USE shop; CREATE TABLE part (id INT) ENGINE = MyISAM; ' \
+    rows(0,
+         'SET SESSION wsrep_on = OFF, sql_log_bin = OFF, enforce_storage_engine = NULL; USE shop; ' \
+         'CREATE TABLE part (id INT) ENGINE = MyISAM; ' \
             'CREATE TABLE merged (id INT) ENGINE = MERGE UNION = (part); DROP TABLE part')
     take_backup(0)
     # The result depends on the cluster at the time of the backup, not at the time of the verification.
     without_guards { rows(0, 'DROP DATABASE shop') }
-    expect(expect_success(backup(0, 'verify')).text).to include('Verified: ', 'already broken in the cluster', 'shop.discarded', 'shop.merged')
+    expect(expect_success(backup(0, 'verify')).text)
+      .to include('Verified: ', 'already broken in the cluster', 'shop.discarded', 'shop.merged')
     expect(newest_verification).to include('passed' => true, 'broken_tables' => %w[shop.discarded shop.merged])
     expect(backup(0, 'list').text).to include('except for shop.discarded')
-    wait('the status to name the tables') { backup_status(0).dig('backups', -1, 'broken_tables') == %w[shop.discarded shop.merged] }
+    wait('the status to name the tables') do
+      backup_status(0).dig('backups', -1, 'broken_tables') == %w[shop.discarded shop.merged]
+    end
 
     result = with_program_wrapper(0, 'mariadbd', 'rm -f shop/good.ibd') { backup(0, 'verify') }
     expect(status_and_error(result)).to match([1, /has corrupt tables: shop.good/])

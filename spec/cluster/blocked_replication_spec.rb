@@ -22,7 +22,11 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
     rows(writer, 'CREATE OR REPLACE TABLE ledger.slow (id INT PRIMARY KEY, n INT)')
     rows(writer, "INSERT INTO ledger.slow SELECT seq, 8000000 FROM ledger.seq_1_to_#{row_count}")
     session = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 600)
-    statement = Thread.new { session.query("ALTER TABLE ledger.slow ADD digest CHAR(64) AS (SHA2(REPEAT('x', n), 256)) STORED") rescue Lab::Connection::Lost }
+    statement = Thread.new do
+      session.query(
+        "ALTER TABLE ledger.slow ADD digest CHAR(64) AS (SHA2(REPEAT('x', n), 256)) STORED"
+      ) rescue Lab::Connection::Lost
+    end
     wait('the statement to run') { is_altering }
     yield
   ensure
@@ -41,7 +45,8 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
       client = Lab::LedgerWriter.new(lab, proxies, user: 'client', password: 'secret', ledger: ledger).start
       { '' => false, '--single-transaction' => true }.each do |option, is_complete|
         stats = client.measure("mariadb-dump #{option}") do
-          result = lab.exec('proxy/1', 'bash', '-o', 'pipefail', '-c', "#{dump} #{option} ledger | #{slowly}", limit: 120)
+          result = lab.exec('proxy/1', 'bash', '-o', 'pipefail', '-c', "#{dump} #{option} ledger | #{slowly}",
+                            limit: 120)
           expect(result.ok?).to eq(is_complete), result.to_s
         end
         RSpec.configuration.reporter.message("    #{stats}")
@@ -56,14 +61,18 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
     ClusterSpec.with_lab(self, 'blocked', ops: ClusterSpec::DEFAULT, properties: properties)
 
     it 'answers during a schema change, which the status names', :gate do
-      reader, blocked = connect('proxy/0'), Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 600)
+      reader, blocked = connect('proxy/0'),
+                        Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret',
+                                            timeout: 600)
       write = nil
       during_slow_alter(400) do
         write = Thread.new { blocked.query("INSERT INTO ledger.entries VALUES ('#{SecureRandom.hex(6)}')") }
         expect(reader.query('SELECT COUNT(*) >= 0 FROM ledger.entries')).to eq([['1']])
         expect(is_altering).to be(true)
         started_at = Time.now
-        text = wait('status to report the statement') { ctl(writer, 'status').text.gsub(/\s+/, ' ')[/DOWN.*user client.*/] }
+        text = wait('status to report the statement') do
+          ctl(writer, 'status').text.gsub(/\s+/, ' ')[/DOWN.*user client.*/]
+        end
         RSpec.configuration.reporter.message("    reported after #{(Time.now - started_at).round(1)} s")
         expect(text).to match(/ALTER TABLE, table ledger\.slow, user client\) is still running: \d+ % of stage/)
         expect(text).not_to include('SHA2')
@@ -83,7 +92,9 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
     ensure
       lab.heal
       # Until the statement has ended, the old writer still reports Synced.
-      wait('the old writer to be back', 240) { lab.sql(writer, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.slow').ok? }
+      wait('the old writer to be back', 240) do
+        lab.sql(writer, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.slow').ok?
+      end
       wait_healthy
     end
 
@@ -91,7 +102,8 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
   end
 
   context 'with strict_reads' do
-    ClusterSpec.with_lab(self, 'strict', ops: ClusterSpec::DEFAULT, properties: properties.merge('mariadb.strict_reads' => true))
+    ClusterSpec.with_lab(self, 'strict', ops: ClusterSpec::DEFAULT,
+                         properties: properties.merge('mariadb.strict_reads' => true))
 
     it 'fails an UPDATE without effect on a writer that was replaced while it was frozen' do
       write(writer, 'old')

@@ -7,11 +7,18 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
   ClusterSpec.with_lab(self, 'recover', ops: ClusterSpec::DEFAULT, properties: { 'mariadb.auto_recovery' => 'errand' })
 
   def fingerprint
-    lab.members.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['epoch_history']]] }
+    lab.members.to_h do |i|
+      [i,
+       [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['epoch_history']]]
+    end
   end
 
   # A joiner persists the epoch history only after it is Synced.
-  def wait_settled = wait('all supervisors to finish their startup tasks') { lab.members.all? { |i| supervisor(i)&.values_at('phase', 'pending_post_sync') == ['serving', nil] } }
+  def wait_settled
+    wait('all supervisors to finish their startup tasks') do
+      lab.members.all? { |i| supervisor(i)&.values_at('phase', 'pending_post_sync') == ['serving', nil] }
+    end
+  end
 
   # Takes the members down one by one. `order` lists them from least to most advanced.
   def stagger_outage(order)
@@ -45,7 +52,9 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
   it 'prints the errand for the survivor of two crashes, and leaves that server running until then' do
     survivor = lab.mariadbd(2)
     lab.kill_together(0, 1)
-    wait('status to print the errand') { ctl(0, 'status').text.match?(%r{bosh.* run-errand bootstrap --instance mysql/\d}) }
+    wait('status to print the errand') do
+      ctl(0, 'status').text.match?(%r{bosh.* run-errand bootstrap --instance mysql/\d})
+    end
     expect([lab.mariadbd(0), lab.mariadbd(1), lab.mariadbd(2)]).to eq([nil, nil, survivor])
     expect(errand('mysql/0').values.map(&:status)).to eq([0])
     wait_healthy
@@ -67,7 +76,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       wait('a primary component of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
       before = fingerprint
       result = errand('mysql/0')['mysql/0']
-      expect([result.status, result.text]).to match([3, a_string_including('Refused: a primary component exists', 'mysql/2')])
+      expect([result.status, result.text])
+        .to match([3, a_string_including('Refused: a primary component exists', 'mysql/2')])
       expect(fingerprint).to eq(before)
     ensure
       lab.monit(2, 'start', 'mariadb')
@@ -77,7 +87,9 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     # Returns the start modes of the members.
     def recover_from_most_advanced(order)
       stagger_outage(order)
-      seqnos = lab.members.to_h { |i| [i, wait("the position of #{i}") { observation(i).dig('position_status', 'position') }.split(':').last.to_i] }
+      seqnos = lab.members.to_h do |i|
+        [i, wait("the position of #{i}") { observation(i).dig('position_status', 'position') }.split(':').last.to_i]
+      end
       expect(seqnos.max_by(&:last).first).to eq(order.last), seqnos.inspect
 
       dry = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--dry-run')
@@ -87,7 +99,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       results = nil
       modes = start_modes_during { results = errand }
       expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-      expect(results.values.map(&:text)).to all(include("Recovered: #{order.last} was bootstrapped", 'a write was seen on each'))
+      expect(results.values.map(&:text))
+        .to all(include("Recovered: #{order.last} was bootstrapped", 'a write was seen on each'))
       expect(results.values.map(&:text).grep(/is the coordinator; following it/).size).to eq(2), errand_output(results)
       wait_healthy
       wait_settled
@@ -99,7 +112,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
 
     [%w[mysql/0 mysql/1 mysql/2], %w[mysql/0 mysql/2 mysql/1], %w[mysql/2 mysql/1 mysql/0]].each do |order|
       # Covers: K7, G2, G12
-      it "bootstraps from the most advanced member, #{order.last}, when run on all instances at once", gate: order.last == 'mysql/2' do
+      it "bootstraps from the most advanced member, #{order.last}, when run on all instances at once",
+         gate: order.last == 'mysql/2' do
         expect_one_bootstrap { recover_from_most_advanced(order) }
       end
     end
@@ -112,8 +126,11 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       before = lab.members.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }
       results = [0, 2].map { |i| errand("mysql/#{i}").values.first }
       expect(results.map(&:status)).to eq([3, 3])
-      expect(results.map(&:text)).to all(include('Refused: MembersUnreachable', 'mysql/1 (its VM answers but its agent is not running)', 'Nothing was changed'))
-      expect(lab.members.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }).to eq(before)
+      expect(results.map(&:text)).to all(include('Refused: MembersUnreachable',
+                                                 'mysql/1 (its VM answers but its agent is not running)',
+                                                 'Nothing was changed'))
+      expect(lab.members.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] })
+        .to eq(before)
     ensure
       lab.monit(1, 'start', 'galera-agent')
       wait('the agent of mysql/1') { http(1, '/', auth: false).first == 503 }
@@ -142,7 +159,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       config['agents']['password'] = 'wrong'
       lab.exec(0, 'sh', '-c', 'cat > /tmp/wrong.yml', stdin: JSON.dump(config))
       result = lab.exec(0, '/var/vcap/packages/mariadb-galera/bin/galera-bootstrap', '--config', '/tmp/wrong.yml')
-      expect([result.status, result.text]).to match([3, a_string_including('the agent rejected the user name or password (401)')])
+      expect([result.status, result.text])
+        .to match([3, a_string_including('the agent rejected the user name or password (401)')])
       expect(lab.members.map { |i| supervisor(i)['fence'] }).to all(be_nil)
     end
 
@@ -151,7 +169,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       config['timeouts']['stop'] = '5'
       lab.exec(0, 'sh', '-c', 'cat > /tmp/wrong.yml', stdin: JSON.dump(config))
       result = lab.exec(0, '/var/vcap/packages/mariadb-galera/bin/galera-bootstrap', '--config', '/tmp/wrong.yml')
-      expect([result.status, result.err]).to match([2, a_string_including('timeouts.stop', 'expected a duration such as 60s')])
+      expect([result.status, result.err])
+        .to match([2, a_string_including('timeouts.stop', 'expected a duration such as 60s')])
     end
 
     # Recovers from whatever state the previous example left.
@@ -162,9 +181,15 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       wait_healthy
     end
 
-    # Runs the errand on mysql/0. It gets the signal when it has announced this step, and before the step's first command.
-    def signal_errand_before(signal, step) = run_with_signal_on_output(signal, "[#{step}/7]", 0, '/var/vcap/jobs/bootstrap/bin/run')
-    def kill_errand_before(step) = signal_errand_before('KILL', step).then { |result| expect(result.status).to eq(137), result.to_s }
+    # Runs the errand on mysql/0. It gets the signal when it has announced this step, and before the step's first
+    # command.
+    def signal_errand_before(signal, step)
+      run_with_signal_on_output(signal, "[#{step}/7]", 0, '/var/vcap/jobs/bootstrap/bin/run')
+    end
+
+    def kill_errand_before(step)
+      signal_errand_before('KILL', step).then { |result| expect(result.status).to eq(137), result.to_s }
+    end
 
     # Keeps a bootstrap from getting beyond step 4 while the block runs.
     def with_servers_held(&) = with_program_held(lab.members, 'mariadbd', only: Failpoints::SERVER_START, &)
@@ -208,7 +233,9 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
         recover_cluster
         total_outage
         run = Thread.new { errand('mysql/2').values.first }
-        lost = wait("a start in mode #{mode}") { lab.members.find { |i| supervisor(i)&.dig('child', 'start_mode') == mode && lab.mariadbd(i) } }
+        lost = wait("a start in mode #{mode}") do
+          lab.members.find { |i| supervisor(i)&.dig('child', 'start_mode') == mode && lab.mariadbd(i) }
+        end
         lab.kill(lost)
         expect(run.value.status).to eq(0), run.value.to_s
         wait_healthy
@@ -259,9 +286,12 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       first_run, second = with_servers_held do
         run = Thread.new { errand('mysql/0').values.first }
         wait('a coordinator to fence the members') { lab.members.all? { |i| supervisor(i)&.dig('fence') } }
-        [run, lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/2')]
+        [run,
+         lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing',
+                  'mysql/2')]
       end
-      expect([second.status, second.text]).to match([3, a_string_including('Refused: bootstrap errand on mysql/0 is coordinating a bootstrap')])
+      expect([second.status, second.text])
+        .to match([3, a_string_including('Refused: bootstrap errand on mysql/0 is coordinating a bootstrap')])
       expect(first_run.value.status).to eq(0), first_run.value.to_s
       wait_healthy
       expect_nothing_lost

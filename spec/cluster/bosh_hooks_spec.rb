@@ -7,7 +7,10 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
 
   after { |example| reset_cluster unless example.exception || example.metadata[:last] }
 
-  def hook(instance, name, env: {}, limit: 120) = lab.exec(instance, "/var/vcap/jobs/mariadb/bin/#{name}", env: env, limit: limit)
+  def hook(instance, name, env: {}, limit: 120)
+    lab.exec(instance, "/var/vcap/jobs/mariadb/bin/#{name}", env: env, limit: limit)
+  end
+
   def crash(instance)
     lab.monit(instance, 'unmonitor', 'mariadb')
     lab.kill(instance)
@@ -17,7 +20,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
   def expect_stop_refused(instance, pattern)
     pid = lab.mariadbd(instance)
     expect { lab.stop(instance) }.to raise_error(Lab::Error, pattern)
-    expect([lab.mariadbd(instance), lab.agent(instance).running?]).to eq([pid, true]), 'mariadbd must keep running and stay monitored'
+    expect([lab.mariadbd(instance), lab.agent(instance).running?])
+      .to eq([pid, true]), 'mariadbd must keep running and stay monitored'
     drain = lab.exec(instance, '/var/vcap/jobs/mariadb/bin/drain', 'job_shutdown', 'hash_unchanged')
     expect([drain.status, drain.out, drain.err]).to match([3, '', pattern])
     expect(lab.mariadbd(instance)).to eq(pid)
@@ -28,14 +32,18 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'refuse when the remaining members would lose quorum, and say what to do', :gate do
       lab.power_off(2)
       wait_healthy_among([0, 1])
-      expect_stop_refused(1, %r{mysql/1 cannot leave: it would leave 1 serving; .*not reachable: mysql/2: .*maintenance on MEMBER})
+      expect_stop_refused(
+        1, %r{mysql/1 cannot leave: it would leave 1 serving; .*not reachable: mysql/2: .*maintenance on MEMBER}
+      )
       expect { lab.stop(0) }.to raise_error(Lab::Error, %r{mysql/0 cannot leave})
     end
 
     it 'refuse while another member is down; --skip-drain still stops gracefully', :gate do
       crash(2)
       wait_healthy_among([0, 1])
-      expect_stop_refused(1, %r{it would leave 1 serving; .*unhealthy: mysql/2: neither mariadbd nor galera-start is running})
+      expect_stop_refused(
+        1, %r{it would leave 1 serving; .*unhealthy: mysql/2: neither mariadbd nor galera-start is running}
+      )
       lab.stop(1, skip_drain: true)
       expect(grastate(1)['seqno']).to match(/\A\d+\z/)
       expect([wsrep(0, 'cluster_size'), synced?(0)]).to eq(['1', true])
@@ -51,7 +59,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
         lab.recreate(2, await: false)
         wait('mysql/2 to start its SST') { observation(2).dig('process', 'has_sst_script') }
         @leaving = Thread.new { lab.drain(0) }
-        wait('drain to log which member it waits for') { log(0, 'mariadb/drain.log').match?(/waiting.*receiving state: mysql.2/) }
+        wait('drain to log which member it waits for') do
+          log(0, 'mariadb/drain.log').match?(/waiting.*receiving state: mysql.2/)
+        end
         expect(synced?(0) || wsrep(0, 'local_state_comment') == 'Donor/Desynced').to be(true)
       end
       @leaving.join
@@ -66,16 +76,21 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       client = "mariadb --no-defaults -h #{lab.address(1)} -u client -px --batch -N -e"
       expect_disconnects = lambda do |expected|
         events = log(1).lines.grep(/ (leave|mariadbd.stopping)/)
-        expect(events.grep(/leave.clients_disconnected/).map { |line| line[/connections=.*/] }).to eq(expected), events.last(3).join
+        expect(events.grep(/leave.clients_disconnected/).map { |line| line[/connections=.*/] })
+          .to eq(expected), events.last(3).join
       end
       # The query waits for a lock. The block runs once the member is leaving, and may release the lock.
       stop_during_query = lambda do |&block|
         holder = Lab::PersistentClient.new(lab.vm(1), Lab::SOCKET_CLIENT)
         expect(holder.query("SELECT GET_LOCK('query', 0)")).to eq(['1'])
         busy = Thread.new { lab.exec(0, 'sh', '-c', "exec #{client} 'SELECT GET_LOCK(\"query\", 3600)'") }
-        wait('the client to connect') { value(1, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER='client'") == '1' }
+        wait('the client to connect') do
+          value(1, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER='client'") == '1'
+        end
         stopping = Thread.new { lab.stop(1) }
-        wait('the health check to report leaving') { http(1, '/', auth: false).then { |status, body| status == 503 && body.start_with?('leaving') } }
+        wait('the health check to report leaving') do
+          http(1, '/', auth: false).then { |status, body| status == 503 && body.start_with?('leaving') }
+        end
         block&.call(holder)
         stopping.join
         lab.start(1)
@@ -118,7 +133,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       expect(log(2, 'mariadb/drain.log').lines.last(3).join).to include('all others have left gracefully')
       lab.start
-      expect(log(0, 'mariadb/post-start.stdout.log')).to match(%r{mysql/0 is NOT SERVING YET: it waits for members that BOSH has not started \(mysql/1, mysql/2\)})
+      expect(log(0, 'mariadb/post-start.stdout.log'))
+        .to match(%r{mysql/0 is NOT SERVING YET: it waits for members that BOSH has not started \(mysql/1, mysql/2\)})
       expect(log(2, 'mariadb/post-deploy.stdout.log').lines.last).to include('mysql/2 is serving')
       wait_healthy
       expect_nothing_lost
@@ -137,7 +153,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     end
 
     # Covers: K9, K10, K11
-    it 'stops a member that is stuck before SQL opens without waiting for a timeout, and recovers after a restart of all' do
+    it 'stops a member that is stuck before SQL opens without waiting for a timeout, ' \
+       'and recovers after a restart of all' do
       write(0, 'before the outage')
       lab.isolate(2)
       wait_healthy_among([0, 1])
@@ -145,7 +162,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       lab.cut_link(0, 1)
       crash_all
       start_all
-      lab.members.each { |i| wait("#{i} to wait") { supervisor(i)&.then { |s| %w[waiting starting].include?(s['phase']) } } }
+      lab.members.each do |i|
+        wait("#{i} to wait") { supervisor(i)&.then { |s| %w[waiting starting].include?(s['phase']) } }
+      end
       expect { lab.stop(1) }.not_to(change { log(1).scan('mariadbd.killed').size })
       lab.heal
       lab.start(1, await: false)
@@ -169,7 +188,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect(forced.text).to include('Recovered:', 'Not joined'), forced.to_s
       lab.power_on(2)
       # A timeout would be reported with another reason.
-      expect { lab.start(2) }.to raise_error(Lab::Error, %r{post-start scripts failed. Failed Jobs: mariadb.*mysql/2 cannot start: AheadOfCluster}m)
+      expect { lab.start(2) }.to raise_error(
+        Lab::Error, %r{post-start scripts failed. Failed Jobs: mariadb.*mysql/2 cannot start: AheadOfCluster}m
+      )
       expect(ctl(2, 'rejoin', '--abandon-data', '--delete')).to be_ok
       wait_healthy
     end
@@ -185,10 +206,12 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       lab.stop(2)
       lab.exec(2, 'umount', '/var/vcap/store')
       unmounted = hook(2, 'pre-start')
-      expect([unmounted.status, unmounted.err]).to match([1, a_string_including('no disk is mounted at /var/vcap/store')])
+      expect([unmounted.status, unmounted.err])
+        .to match([1, a_string_including('no disk is mounted at /var/vcap/store')])
       lab.exec(2, 'mount', '-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', '/var/vcap/store')
       small = hook(2, 'pre-start')
-      expect([small.status, small.err]).to match([1, a_string_including('MiB free, but the redo log and gcache alone need 32 MiB')])
+      expect([small.status, small.err])
+        .to match([1, a_string_including('MiB free, but the redo log and gcache alone need 32 MiB')])
       lab.exec(2, 'umount', '/var/vcap/store')
       lab.vm(2).mount_disk
       lab.power_off(0, 1)
@@ -198,7 +221,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'recovers from an interrupted initialization' do
       lab.stop(2)
       remove_data_files(2, '')
-      lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c', 'cd /var/vcap/store/mariadb && mkdir -p data.initializing/mysql && touch data.initializing/ibdata1')
+      lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c',
+               'cd /var/vcap/store/mariadb && mkdir -p data.initializing/mysql && touch data.initializing/ibdata1')
       expect(hook(2, 'pre-start')).to be_ok
       expect(lab.exec(2, 'ls', '/var/vcap/store/mariadb').out).not_to include('initializing')
       lab.start(2)
@@ -211,7 +235,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     def runbook_source_for(&task)
       shown = nil
       expect(&task).to raise_error(Lab::TaskError) { |error| shown = error.task_output }
-      table = File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/deploy-fails.md'), encoding: 'UTF-8')[/^## Find the reason.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
+      table = File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/deploy-fails.md'),
+                        encoding: 'UTF-8')[/^## Find the reason.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
       table.find { |text, _| shown.include?(text) }&.last or raise "the runbook does not list: #{shown}"
     end
 
@@ -239,7 +264,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect(runbook_source_for { lab.run_errand('diagnose') }).to eq('bosh instances')
       reasons = %w[pre-stop drain].map { |hook| logged_reason(1, hook) }
       expect(reasons).to all(include('mysql/1 cannot leave'))
-      expect(lab.run_errand('diagnose', instance: reasons.first[/run-errand diagnose --instance ([^)]+)/, 1]).values.map(&:status)).to eq([10])
+      expect(lab.run_errand('diagnose', instance: reasons.first[/run-errand diagnose --instance ([^)]+)/, 1]).values
+               .map(&:status)).to eq([10])
       expect(lab.monit(1, 'monitor', 'all')).to be_ok
     end
   end
@@ -247,7 +273,8 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
   it 'fails post-stop while the server runs, so that BOSH does not detach the disk', :gate do
     alive = hook(2, 'post-stop')
     processes = /galera-start \(process \d+\) and mariadbd \(process \d+\)/
-    expect([alive.status, alive.err]).to match([1, %r{still running on mysql/2: #{processes}\. The disk must not be detached}])
+    expect([alive.status, alive.err])
+      .to match([1, %r{still running on mysql/2: #{processes}\. The disk must not be detached}])
     expect(synced?(2)).to be(true)
   end
 

@@ -9,8 +9,10 @@ require_relative 'support/writer_helpers'
 RSpec.describe 'a busy cluster with the default timeouts', type: :cluster do
   include BackupHelpers
   include WriterHelpers
-  properties = { 'mariadb.max_connections' => 2500, 'proxy.max_connections' => 1010, 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'busy', ops: Lab::OpsFiles.default('backup', 'backup-local'), properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
+  properties = { 'mariadb.max_connections' => 2500, 'proxy.max_connections' => 1010, 'backup.schedule' => '',
+                 'backup.verify_schedule' => '' }
+  ClusterSpec.with_lab(self, 'busy', ops: Lab::OpsFiles.default('backup', 'backup-local'),
+                       properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
 
   attr_reader :writer, :standby, :client
 
@@ -38,12 +40,16 @@ RSpec.describe 'a busy cluster with the default timeouts', type: :cluster do
       member = send(role)
       rows(member, 'CREATE OR REPLACE TABLE ledger.slow (id INT PRIMARY KEY)')
       started = Time.now
-      rows(member, "SELECT COUNT(SHA2(REPEAT(seq, 200000), 512)) FROM ledger.seq_10001_to_10500")
+      rows(member, 'SELECT COUNT(SHA2(REPEAT(seq, 200000), 512)) FROM ledger.seq_10001_to_10500')
       count = (500 * 60 / (Time.now - started)).round
-      rows(member, "SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO ledger.slow SELECT seq FROM ledger.seq_10001_to_#{10_000 + count}")
+      rows(member,
+           'SET wsrep_on = OFF, sql_log_bin = OFF; ' \
+           "INSERT INTO ledger.slow SELECT seq FROM ledger.seq_10001_to_#{10_000 + count}")
       expect_no_removal_or_failover('a long ALTER') do
         alter = Thread.new { lab.sql(writer, slow_alter, limit: 300) }
-        wait('the statement to outlast the timeout') { observation(member).dig('write_stall', 'cause', 'type') == 'long_statement' }
+        wait('the statement to outlast the timeout') do
+          observation(member).dig('write_stall', 'cause', 'type') == 'long_statement'
+        end
         expect(alter.value).to be_ok
       end
     ensure
@@ -72,7 +78,8 @@ RSpec.describe 'a busy cluster with the default timeouts', type: :cluster do
       Array.new(100) { |n| Thread.new { 20.times { connect(proxies[n % 2]) } } }.each(&:join)
       expect { 11.times { connect('proxy/0') } }.to raise_error(Lab::Connection::Lost)
       # A client that is left waiting would get a timeout instead of the end of the stream.
-      expect(lab.exec(writer, 'timeout', '20', 'socat', '-u', "TCP:#{lab.address('proxy/0')}:3306", '-').status).not_to eq(124)
+      expect(lab.exec(writer, 'timeout', '20', 'socat', '-u', "TCP:#{lab.address('proxy/0')}:3306", '-').status)
+        .not_to eq(124)
     end
   end
 

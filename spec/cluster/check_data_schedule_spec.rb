@@ -7,11 +7,22 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
   ClusterSpec.with_lab(self, 'chksched', ops: ClusterSpec::MINIMAL, properties: { 'check-data.databases' => ['shop'] })
 
   def agent_log(instance) = log(instance, 'galera-agent/galera-agent.log')
-  def row_differences(instance) = observation(instance).dig('consistency', 'differences')&.select { |it| it['kind'] == 'rows' }&.map { |it| it['object'] }
-  def set_total_locally(instance, total) = rows(instance, "SET SESSION wsrep_on = OFF, sql_log_bin = OFF; UPDATE shop.orders SET total = #{total} WHERE id = 7")
+
+  def row_differences(instance)
+    observation(instance).dig('consistency', 'differences')
+      &.select { |it| it['kind'] == 'rows' }
+      &.map { |it| it['object'] }
+  end
+
+  def set_total_locally(instance, total)
+    rows(instance,
+         "SET SESSION wsrep_on = OFF, sql_log_bin = OFF; UPDATE shop.orders SET total = #{total} WHERE id = 7")
+  end
 
   before do
-    rows(0, 'CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.orders (id INT PRIMARY KEY, total INT); ' \
+    rows(0,
+         'CREATE DATABASE IF NOT EXISTS shop; ' \
+         'CREATE TABLE IF NOT EXISTS shop.orders (id INT PRIMARY KEY, total INT); ' \
             'INSERT IGNORE INTO shop.orders SELECT seq, seq FROM shop.seq_1_to_100')
     lab.members.each { |i| rows(i, 'SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM shop.orders') }
   end
@@ -19,7 +30,8 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
   it 'runs the errand on one instance only, and fails it if the members differ' do
     results = lab.run_errand('check-data')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results.values.map { |result| result.out.include?('mysql/0 runs the data check') }).to eq([false, true, true])
+    expect(results.values.map { |result| result.out.include?('mysql/0 runs the data check') })
+      .to eq([false, true, true])
 
     set_total_locally(1, 0)
     result = lab.run_errand('check-data', instance: 2).values.first
@@ -34,7 +46,9 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
       write_state(i, 'data-check-schedule', 1)
       lab.monit(i, 'restart', 'galera-agent')
     end
-    wait('the scheduled check to finish') { lab.members.any? { |i| agent_log(i).match?(/data_check\.finished .*trigger=schedule/) } }
+    wait('the scheduled check to finish') do
+      lab.members.any? { |i| agent_log(i).match?(/data_check\.finished .*trigger=schedule/) }
+    end
     wait('every member to know the difference') { lab.members.all? { |i| row_differences(i) == ['table shop.orders'] } }
 
     set_total_locally(2, 7)
@@ -56,14 +70,17 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     File.write(config, File.read(config).sub('"rows_per_second":10000', '"rows_per_second":1000'))
     lab.members.each { |i| lab.monit(i, 'start', 'galera-agent') }
     checkpoint = state.call(0, 'data-check-checkpoint.json')
-    wait('a checkpoint inside the table') { File.exist?(checkpoint) && File.read(checkpoint).match?(/visits.*last_key/m) }
+    wait('a checkpoint inside the table') do
+      File.exist?(checkpoint) && File.read(checkpoint).match?(/visits.*last_key/m)
+    end
 
     rows(2, 'SET SESSION wsrep_on = OFF, sql_log_bin = OFF; UPDATE shop.visits SET n = 1 WHERE id IN (1, 60000)')
     lab.restart(1)
     wait('the check to resume') { agent_log(0).include?('from=shop.visits') }
     lab.monit(0, 'restart', 'galera-agent')
     summary = wait('the check to finish', 120) { observation(2).dig('consistency', 'last_data_check') }
-    expect(summary).to include('differing_tables' => 1, 'incomplete_tables' => 0, 'checked_rows' => be_between(60_100, 60_200))
+    expect(summary)
+      .to include('differing_tables' => 1, 'incomplete_tables' => 0, 'checked_rows' => be_between(60_100, 60_200))
     expect(agent_log(0).scan('from=shop.visits').size).to be >= 2
     # A check from the start would have found both rows. The recheck does, a minute later.
     expect(observation(2).dig('consistency', 'differences', 0, 'detail')).to eq('1 row differs: id 60000')

@@ -13,20 +13,27 @@ RSpec.describe 'a cluster on compiled packages', :packages, type: :cluster do
     ENV['LAB_COMPILED'] = built.join(',')
   end
   after(:context) { ENV.delete('LAB_COMPILED') }
-  ClusterSpec.with_lab(self, 'built', nodes: 2, ops: ClusterSpec::MINIMAL_WITH_TLS, properties: { 'mariadb.auto_recovery' => 'errand' })
+  ClusterSpec.with_lab(self, 'built', nodes: 2, ops: ClusterSpec::MINIMAL_WITH_TLS,
+                       properties: { 'mariadb.auto_recovery' => 'errand' })
 
   # Resolves a program in the PATH of the member's mariadbd, as its SST scripts do.
   def resolve_program(instance, program)
-    lab.exec(instance, 'sh', '-c', "PATH=$(tr '\\0' '\\n' </proc/$(pgrep -x mariadbd)/environ | sed -n 's/^PATH=//p') && command -v #{program}").out.chomp
+    lab.exec(
+      instance, 'sh', '-c',
+      "PATH=$(tr '\\0' '\\n' </proc/$(pgrep -x mariadbd)/environ | sed -n 's/^PATH=//p') && command -v #{program}"
+    ).out.chomp
   end
 
-  it "completes an SST over TLS with #{built.join(', ')} (from Debian: #{missing.empty? ? 'nothing' : missing.join(', ')})" do
+  it "completes an SST over TLS with #{built.join(', ')} (from Debian: " \
+     "#{missing.empty? ? 'nothing' : missing.join(', ')})" do
     expect(log(1, 'mariadb/mariadb.err.log')).to include('SST succeeded', 'openssl-listen')
     write(1, 'compiled')
   end
 
   it 'uses the programs and libraries from the packages' do
-    built.intersection(%w[socat]).each { |name| expect(resolve_program(1, name)).to eq("/var/vcap/packages/#{name}/bin/#{name}") }
+    built.intersection(%w[socat]).each do |name|
+      expect(resolve_program(1, name)).to eq("/var/vcap/packages/#{name}/bin/#{name}")
+    end
     expect(resolve_program(1, 'mariadb-backup')).to eq(lab.series.program('mariadb-backup'))
     built.intersection(['galera-4', lab.series.package]).each do |name|
       mapped = lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -x mariadbd)/maps').out

@@ -69,7 +69,9 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
   it 'reports the first error of a failed start in post-start, the log and status' do
     lab.stop(1)
     sh(1, 'socat TCP-LISTEN:4567,fork,reuseaddr /dev/null >/dev/null 2>&1 &')
-    expect { lab.start(1) }.to raise_error(Lab::Error, /cannot start: mariadbd crashed 3 times in a row.*first error: .*Address already in use/)
+    expect { lab.start(1) }.to raise_error(
+      Lab::Error, /cannot start: mariadbd crashed 3 times in a row.*first error: .*Address already in use/
+    )
     expect(log(1).lines.grep(/ ERROR mariadbd\.crashed /).last).to include('Address already in use')
     wait('status to name the error') { ctl(0, 'status').text.match?(/first error: .*Address already in use/) }
   ensure
@@ -90,12 +92,16 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
   it 'refuses an unknown option or an invalid value in pre-start, and names its property but not its value' do
     starts = log(0).scan('mariadbd.started').size
     {
-      { 'additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timout' => 'hunter2' } } } => 'no such option.* additional_my_cnf.mysqld.innodb_lock_wait_timout,',
-      { 'additional_my_cnf' => { 'mariadb' => { 'innodb_flush_method' => 'hunter2' } } } => 'value is invalid.* additional_my_cnf.mariadb.innodb_flush_method,',
-      { 'character_set_server' => 'utf9', 'collation_server' => 'utf9_bin' } => 'value is invalid.* property character_set_server,',
+      { 'additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timout' => 'hunter2' } } } =>
+        'no such option.* additional_my_cnf.mysqld.innodb_lock_wait_timout,',
+      { 'additional_my_cnf' => { 'mariadb' => { 'innodb_flush_method' => 'hunter2' } } } =>
+        'value is invalid.* additional_my_cnf.mariadb.innodb_flush_method,',
+      { 'character_set_server' => 'utf9', 'collation_server' => 'utf9_bin' } =>
+        'value is invalid.* property character_set_server,',
       { 'provider_options' => { 'gcs.fc_limt' => 5 } } => 'no such option.* provider_options.gcs.fc_limt,'
     }.each do |changes, message|
-      expect { deploy(changes.transform_keys { |name| "mariadb.#{name}" }) }.to raise_error(Lab::Error, /pre-start scripts failed.*#{message}/m)
+      expect { deploy(changes.transform_keys { |name| "mariadb.#{name}" }) }
+        .to raise_error(Lab::Error, /pre-start scripts failed.*#{message}/m)
     end
     expect(log(0).scan('mariadbd.started').size).to eq(starts)
     expect(lab.exec(0, 'grep', '-rl', 'hunter2', '/var/vcap/sys/log/').out).to eq('')
@@ -104,7 +110,8 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
   it 'refuses a new cluster_name in pre-start while the cluster runs, and accepts it after a stop' do
     write(0, 'before the rename')
     renamed = { 'mariadb.cluster_name' => 'renamed' }
-    expect { deploy(renamed) }.to raise_error(Lab::Error, %r{pre-start scripts failed.*mysql/1 is running in the cluster "galera".*bosh stop}m)
+    expect { deploy(renamed) }
+      .to raise_error(Lab::Error, %r{pre-start scripts failed.*mysql/1 is running in the cluster "galera".*bosh stop}m)
     lab.stop
     deploy(renamed)
     lab.start

@@ -7,6 +7,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
 
   after do |example|
     next if example.exception
+
     lab.power_on(*lab.instances)
     start_all
     wait_healthy(limit: 200)
@@ -23,7 +24,12 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     @state_uuid = state_uuid
   end
 
-  def state_uuid = value(0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_cluster_state_uuid'")
+  def state_uuid
+    value(
+      0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_cluster_state_uuid'"
+    )
+  end
+
   def run_bootstrap(instance, *options) = lab.exec(instance, '/var/vcap/jobs/bootstrap/bin/run', *options)
 
   # Kills the members while they copy rows for an ALTER TABLE. Galera keeps grastate.dat zeroed during DDL.
@@ -32,8 +38,15 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     rows(0, "INSERT INTO ledger.slow SELECT seq, 'x' FROM ledger.seq_1_to_50000")
     # The new column gets the same value everywhere, but on these members the copy would take more than ten minutes.
     hashed_bytes = "IF(FIND_IN_SET(@@wsrep_node_name, '#{instances.join(',').tr('/', '-')}'), 15000000, 1)"
-    alter = Thread.new { lab.sql(0, "ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, #{hashed_bytes}), 512))), ALGORITHM=COPY", limit: 120) }
-    wait('the copy to begin') { instances.all? { |i| lab.persistent_client(i).query('SHOW PROCESSLIST').join.include?('copy to tmp table') } }
+    alter = Thread.new do
+      lab.sql(0,
+              "ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, #{hashed_bytes}), 512))), " \
+              'ALGORITHM=COPY',
+              limit: 120)
+    end
+    wait('the copy to begin') do
+      instances.all? { |i| lab.persistent_client(i).query('SHOW PROCESSLIST').join.include?('copy to tmp table') }
+    end
     expect(instances.map { |i| grastate(i)['uuid'] }).to all(eq('00000000-0000-0000-0000-000000000000'))
     lab.kill_together(*instances)
     alter.join
@@ -77,12 +90,14 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.monit(1, 'unmonitor', 'mariadb')
     lab.exec(1, 'pkill', '-KILL', '^(mariadbd|galera-start)$')
     torn = ': >help_topic.MAI; : >help_relation.frm; head -c 8192 /dev/zero >column_stats.MAI'
-    expect(lab.exec(1, 'sh', '-ec', "cd #{data_path(1)}/mysql; #{torn}; echo 10.6.1-MariaDB >#{upgrade_info_file}")).to be_ok
+    expect(lab.exec(1, 'sh', '-ec', "cd #{data_path(1)}/mysql; #{torn}; echo 10.6.1-MariaDB >#{upgrade_info_file}"))
+      .to be_ok
     lab.monit(1, 'start', 'mariadb')
     wait_healthy
     wait('the upgrade to finish') { supervisor(1)['pending_post_sync'].nil? }
     expect(log(1)).to match(/upgrade.corrupt_tables_dropped .*dropped="column_stats, help_relation, help_topic"/)
-    expect(rows(1, 'CHECK TABLE mysql.help_topic, mysql.help_relation, mysql.column_stats').map(&:last)).to all(eq('OK'))
+    expect(rows(1, 'CHECK TABLE mysql.help_topic, mysql.help_relation, mysql.column_stats').map(&:last))
+      .to all(eq('OK'))
     expect(value(0, 'SELECT COUNT(*) FROM mysql.help_topic')).to eq(topics)
   end
 
@@ -90,14 +105,20 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.members.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     kill_during_ddl(lab.members)
     start_all
-    lab.members.each { |i| wait_detail(i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*galera-ctl bootstrap mysql\/\d/) }
+    lab.members.each do |i|
+      wait_detail(
+        i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*galera-ctl bootstrap mysql\/\d/
+      )
+    end
     expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     status = ctl(0, 'status', '--json')
-    expect([status.status, *JSON.parse(status.out)['diagnosis'].values_at('code', 'message')]).to match([12, 'BootstrapUnsafe', /the position of .* is unknown/])
+    expect([status.status, *JSON.parse(status.out)['diagnosis'].values_at('code', 'message')])
+      .to match([12, 'BootstrapUnsafe', /the position of .* is unknown/])
     node = supervisor(0)['detail'][%r{galera-ctl bootstrap (mysql/\d)}, 1]
     accept = supervisor(0)['detail'].scan(/--accept-missing mysql\/\d/).flat_map(&:split)
     forced = run_bootstrap(0, node, *accept)
-    expect([forced.status, forced.text]).to match([0, a_string_including('Recovered:', 'a write was seen on each')]), forced.to_s
+    expect([forced.status, forced.text])
+      .to match([0, a_string_including('Recovered:', 'a write was seen on each')]), forced.to_s
   end
 
   # Galera writes grastate.dat before InnoDB shuts down, so InnoDB may not have flushed everything up to that seqno.
@@ -120,11 +141,15 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     expect(log(2)).to include('the exact position is unknown, but the cluster has all commits up to')
   end
 
-  { 'missing' => 'rm -f', 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=90 count=1 status=none of=' }.each do |what, command|
+  { 'missing' => 'rm -f', 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=90 count=1 status=none of=' }
+    .each do |what, command|
     it "keeps the state UUID and rejoins by SST when grastate.dat is #{what} on one member after a crash of all" do
       crash_all
       remove_saved_views
-      lab.exec(1, 'sh', '-c', what == 'garbage' ? "#{command}#{data_path(1, 'grastate.dat')}" : "#{command} #{data_path(1, 'grastate.dat')}")
+      lab.exec(
+        1, 'sh', '-c',
+        what == 'garbage' ? "#{command}#{data_path(1, 'grastate.dat')}" : "#{command} #{data_path(1, 'grastate.dat')}"
+      )
       start_all
       wait_healthy
       expect(epoch_history(0).last).to match([%r{mysql/[02]}, 'EveryMemberSeen'])
@@ -142,9 +167,13 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     sleep 2
     expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     refused = run_bootstrap(1)
-    expect([refused.status, refused.text]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', 'galera-ctl bootstrap mysql/0')])
+    expect([refused.status, refused.text])
+      .to match([3,
+                 a_string_including('the most advanced member cannot be bootstrapped automatically',
+                                    'galera-ctl bootstrap mysql/0')])
     forced = run_bootstrap(1, 'mysql/0')
-    expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/0 was bootstrapped', 'a write was seen on each')]), forced.to_s
+    expect([forced.status, forced.text])
+      .to match([0, a_string_including('Recovered: mysql/0 was bootstrapped', 'a write was seen on each')]), forced.to_s
   end
 
   it 'recovers when a failed manual join has reset the seqno of a clean grastate.dat to -1' do
@@ -194,7 +223,8 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     remove_saved_views
     lab.members.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/member-state.json') }
     start_all
-    wait_detail('mysql/0', /has data but no epoch history.*bosh run-errand bootstrap --instance mysql.\d \(EveryMemberSeen/)
+    wait_detail('mysql/0',
+                /has data but no epoch history.*bosh run-errand bootstrap --instance mysql.\d \(EveryMemberSeen/)
     sleep 2
     expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     results = errand
@@ -217,12 +247,14 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     end
   end
 
-  { 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=4096 count=6 status=none of=' }.each do |what, command|
+  { 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=4096 count=6 status=none of=' }
+    .each do |what, command|
     # Covers: T11
     it "recovers the position and quarantines tc.log when that file is #{what}" do
       crash_all
       tc_log = '/var/vcap/store/mariadb/data/tc.log'
-      expect(lab.exec(2, 'sh', '-c', "test -s #{tc_log} && #{command}#{' ' unless command.end_with?('=')}#{tc_log}")).to be_ok
+      expect(lab.exec(2, 'sh', '-c', "test -s #{tc_log} && #{command}#{' ' unless command.end_with?('=')}#{tc_log}"))
+        .to be_ok
       start_all
       wait_healthy
       expect(log(2).lines.grep(/tc_log.quarantined/).last).to include('tc.log is corrupt')
@@ -237,7 +269,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.exec(2, 'chmod', '0', tablespace)
     lab.kill(2)
     retrying = Lab.wait('position recovery to be retried', 90, pause: 0.01) do
-      supervisor(2)&.then { |status| status if status['phase'] == 'recovering_position' && status['position_recovery_failures'].positive? }
+      supervisor(2)&.then do |status|
+        status if status['phase'] == 'recovering_position' && status['position_recovery_failures'].positive?
+      end
     end
     expect(retrying.dig('offline_position', 'reason')).to eq('recovery_failed')
   ensure
@@ -248,12 +282,17 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     kill_with_view_ahead(2, 2)
     write(0, 'mysql/2 does not have this')
     lab.monit(2, 'start', 'mariadb')
-    wait('diagnose to report the crash loop') { ctl(0, 'diagnose').text.then { |output| output.include?('mysql/2: MemberCrashLoop') && output.include?('galera-ctl rejoin') } }
+    wait('diagnose to report the crash loop') do
+      ctl(0, 'diagnose').text.then do |output|
+        output.include?('mysql/2: MemberCrashLoop') && output.include?('galera-ctl rejoin')
+      end
+    end
     expect(log(2)).not_to include('view.reset')
     # galera-start exits after each crash until monit restarts it, so retry these commands.
     wait('rejoin to report the crash loop') { ctl(2, 'rejoin').text.include?('crashes at every start') }
     wait('the data to be abandoned') { ctl(2, 'rejoin', '--abandon-data', limit: 120).ok? }
-    expect(supervisor(2).dig('offline_position', 'type')).to eq('unknown'), 'the supervisor still reports the position of the abandoned data'
+    expect(supervisor(2).dig('offline_position', 'type'))
+      .to eq('unknown'), 'the supervisor still reports the position of the abandoned data'
   end
 
   # Covers: B6
@@ -261,7 +300,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.stop(2)
     # Data quarantined by earlier examples would fill the small disk at once.
     lab.exec(2, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.*')
-    lab.exec(2, 'sh', '-c', 'cp -a /var/vcap/store /tmp/store && mount -t tmpfs -o size=400m tmpfs /var/vcap/store && cp -a /tmp/store/. /var/vcap/store && rm -rf /tmp/store')
+    lab.exec(2, 'sh', '-c',
+             'cp -a /var/vcap/store /tmp/store && mount -t tmpfs -o size=400m tmpfs /var/vcap/store && cp -a ' \
+             '/tmp/store/. /var/vcap/store && rm -rf /tmp/store')
     lab.start(2, await: false)
     wait_healthy
     lab.monit(2, 'unmonitor', 'mariadb')
@@ -283,7 +324,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     expect_nothing_lost
     # Move the data back to the persistent disk for later examples.
     lab.stop(2)
-    lab.exec(2, 'sh', '-c', 'cp -a /var/vcap/store /tmp/store && umount /var/vcap/store && rm -rf /var/vcap/store/* && cp -a /tmp/store/. /var/vcap/store && rm -rf /tmp/store')
+    lab.exec(2, 'sh', '-c',
+             'cp -a /var/vcap/store /tmp/store && umount /var/vcap/store && rm -rf /var/vcap/store/* && cp -a ' \
+             '/tmp/store/. /var/vcap/store && rm -rf /tmp/store')
     lab.start(2, await: false)
   end
 end

@@ -16,18 +16,26 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
         wait_rejoined(writer)
       end
       expect_identical_orders
-      expect(rows(writer, 'SELECT discount, price, quantity FROM ledger.orders WHERE id = 100001')).to eq([%w[NULL 999 2]])
+      expect(rows(writer, 'SELECT discount, price, quantity FROM ledger.orders WHERE id = 100001'))
+        .to eq([%w[NULL 999 2]])
       expect(wait_warning('DataQuarantined')).to match(/#{writer} .*max_statement_time/)
     end
 
     it 'removes nobody if it fails everywhere' do
-      rows(0, 'CREATE OR REPLACE TABLE ledger.parents (id INT PRIMARY KEY, name CHAR(9)); INSERT INTO ledger.parents VALUES (1, "too long")')
-      statements = ['ALTER TABLE ledger.orders ADD UNIQUE (price)', 'ALTER TABLE ledger.orders ADD FOREIGN KEY (price) REFERENCES ledger.parents (id)',
-                    'ALTER TABLE ledger.orders ADD FOREIGN KEY (price) REFERENCES ledger.missing (id)', 'ALTER TABLE ledger.missing ADD c INT',
-                    'DROP TABLE ledger.missing', 'CREATE TABLE ledger.orders (id INT PRIMARY KEY)', 'ALTER TABLE ledger.parents MODIFY name CHAR(2)',
+      rows(0,
+           'CREATE OR REPLACE TABLE ledger.parents (id INT PRIMARY KEY, name CHAR(9)); ' \
+           'INSERT INTO ledger.parents VALUES (1, "too long")')
+      statements = ['ALTER TABLE ledger.orders ADD UNIQUE (price)',
+                    'ALTER TABLE ledger.orders ADD FOREIGN KEY (price) REFERENCES ledger.parents (id)',
+                    'ALTER TABLE ledger.orders ADD FOREIGN KEY (price) REFERENCES ledger.missing (id)',
+                    'ALTER TABLE ledger.missing ADD c INT',
+                    'DROP TABLE ledger.missing', 'CREATE TABLE ledger.orders (id INT PRIMARY KEY)',
+                    'ALTER TABLE ledger.parents MODIFY name CHAR(2)',
                     'ALTER TABLE ledger.orders ADD KEY (price), ADD KEY (price), DROP KEY missing',
-                    'ALTER TABLE ledger.orders DROP KEY IF EXISTS missing, ADD KEY (quantity), ADD KEY (quantity), ADD UNIQUE (price)',
-                    'ALTER TABLE ledger.orders MODIFY price BIGINT, ALGORITHM=INSTANT', 'RENAME TABLE ledger.missing TO ledger.other', 'CREATE DATABASE other']
+                    'ALTER TABLE ledger.orders DROP KEY IF EXISTS missing, ADD KEY (quantity), ADD KEY (quantity), ' \
+                    'ADD UNIQUE (price)',
+                    'ALTER TABLE ledger.orders MODIFY price BIGINT, ALGORITHM=INSTANT',
+                    'RENAME TABLE ledger.missing TO ledger.other', 'CREATE DATABASE other']
       servers = lab.members.map { |member| lab.mariadbd(member) }
       %w[en_US de_DE].product(statements).each do |language, statement|
         expect(error_of("SET lc_messages = #{language}", statement)).to start_with('ERROR'), statement
@@ -45,10 +53,16 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
 
     # Leaves less space than a copy of ledger.large needs, but too much for the member to count as full.
     def with_little_space(*members)
-      rows(writer, 'CREATE OR REPLACE TABLE ledger.large (id INT PRIMARY KEY, n INT); INSERT INTO ledger.large SELECT seq, 1000000 FROM ledger.seq_1_to_300')
+      rows(writer,
+           'CREATE OR REPLACE TABLE ledger.large (id INT PRIMARY KEY, n INT); ' \
+           'INSERT INTO ledger.large SELECT seq, 1000000 FROM ledger.seq_1_to_300')
       # Each member generates the 300 MB, which therefore need no room in the gcache.
       expect(lab.sql(writer, "ALTER TABLE ledger.large ADD v LONGBLOB AS (REPEAT('x', n)) STORED", limit: 120)).to be_ok
-      lab.members.each { |member| wait("#{member} to have the table") { lab.sql(member, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.large').ok? } }
+      lab.members.each do |member|
+        wait("#{member} to have the table") do
+          lab.sql(member, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.large').ok?
+        end
+      end
       fill = 'fallocate -l $(($(df -m --output=avail /var/vcap/store | tail -1) - 150))M /var/vcap/store/ballast'
       members.each { |member| expect(lab.exec(member, 'sh', '-c', fill)).to be_ok }
       yield 'ALTER TABLE ledger.large MODIFY id BIGINT'
@@ -64,7 +78,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
     include_examples 'a vote on DDL', :gate
 
     it 'never stops the cluster if it is repeated under a global timeout, and keeps only one quarantine' do
-      lab.members.each { |member| lab.exec(member, 'runuser', '-u', 'vcap', '--', 'mkdir', '/var/vcap/store/mariadb/data.quarantined-earlier') }
+      lab.members.each do |member|
+        lab.exec(member, 'runuser', '-u', 'vcap', '--', 'mkdir', '/var/vcap/store/mariadb/data.quarantined-earlier')
+      end
       with_writes do |client|
         3.times do |n|
           client.wait_for_writes
@@ -75,7 +91,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
         last = client.served_by
         rows(last, 'SET GLOBAL max_statement_time = 0')
         expect(wsrep(last, 'cluster_size')).to eq('1')
-        wait('status to say why the others wait') { status_text(last).match?(/DDL statement failed here \(error .*?quarantined-earlier is still there/) }
+        wait('status to say why the others wait') do
+          status_text(last).match?(/DDL statement failed here \(error .*?quarantined-earlier is still there/)
+        end
         (lab.members - [last]).each { |member| delete_quarantine(member) }
         wait_healthy(limit: 240)
       end
@@ -86,8 +104,10 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       'a foreign DEFINER' => ['CREATE DEFINER = other@localhost VIEW ledger.prices AS SELECT price FROM ledger.orders'],
       'a read-only session' => ['SET SESSION TRANSACTION READ ONLY', "SET PASSWORD = PASSWORD('secret')"],
       'a role that the client may not grant' => ['GRANT auditor TO client'],
-      'innodb_strict_mode' => ['SET innodb_strict_mode = ON', 'ALTER TABLE ledger.orders KEY_BLOCK_SIZE = 3'] }.each do |cause, statements|
-      it "removes a writer on which it fails because of #{cause}", if: Lab::Series.chosen.name == '10.11' || cause != 'alter_algorithm' do
+      'innodb_strict_mode' => ['SET innodb_strict_mode = ON', 'ALTER TABLE ledger.orders KEY_BLOCK_SIZE = 3'] }
+      .each do |cause, statements|
+      it "removes a writer on which it fails because of #{cause}",
+         if: Lab::Series.chosen.name == '10.11' || cause != 'alter_algorithm' do
         rows(0, 'GRANT CREATE VIEW ON ledger.* TO client; CREATE ROLE IF NOT EXISTS auditor')
         expect(error_of(*statements)).to be_truthy
         wait_rejoined(writer)
@@ -95,13 +115,15 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       end
     end
 
-    it "removes nobody if a dump is loaded as the user guide says" do
+    it 'removes nobody if a dump is loaded as the user guide says' do
       rows(0, 'GRANT CREATE VIEW ON ledger.* TO client')
       strip = GuidePage.new('how-to/use/schema-changes.md').blocks('Import a dump').map(&:code).grep(/DEFINER/).first
-      dump = "/*!50001 CREATE ALGORITHM=UNDEFINED */\n/*!50013 DEFINER=`other`@`%` SQL SECURITY DEFINER */\n/*!50001 VIEW ledger.imported AS SELECT 1 */"
+      dump = "/*!50001 CREATE ALGORITHM=UNDEFINED */\n/*!50013 DEFINER=`other`@`%` SQL SECURITY DEFINER */\n" \
+             '/*!50001 VIEW ledger.imported AS SELECT 1 */'
       stripped = lab.exec(0, 'sh', '-ec', "cd /var/vcap/data; cat >shop.sql; #{strip}\ncat shop.sql", stdin: dump)
       expect(error_of(stripped.out)).to be_nil
-      expect(lab.members.map { |member| value(member, 'SET wsrep_sync_wait = 1; SELECT * FROM ledger.imported') }).to eq(%w[1 1 1])
+      expect(lab.members.map { |member| value(member, 'SET wsrep_sync_wait = 1; SELECT * FROM ledger.imported') })
+        .to eq(%w[1 1 1])
     end
 
     it 'removes a standby that refuses ANALYZE TABLE, which the others run' do
@@ -115,7 +137,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
         member = role == 'writer' ? writer : standbys.first
         with_little_space(member) do |statement|
           with_writes { error_of(statement) }
-          wait('status to say why the member waits') { status_text.match?(/DDL statement failed here \(error 1114.*MiB are free/) }
+          wait('status to say why the member waits') do
+            status_text.match?(/DDL statement failed here \(error 1114.*MiB are free/)
+          end
         end
         wait_rejoined(member)
         expect_identical_large_table
@@ -126,7 +150,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
     it 'keeps the data of a writer on which it succeeded while the standbys had no room' do
       with_little_space(*standbys) do |statement|
         expect(error_of(statement)).to be_nil
-        wait('status to name the error') { status_text.match?(/vote over a DDL statement \(error 1114.*succeeded here but failed on the others/) }
+        wait('status to name the error') do
+          status_text.match?(/vote over a DDL statement \(error 1114.*succeeded here but failed on the others/)
+        end
       end
       wait('the next writer') { standbys.include?(served_by('proxy/0')) }
       expect([wsrep(writer, 'local_state_comment'), quarantines(writer)]).to eq(['Inconsistent', []])
@@ -172,7 +198,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       lab.stop(standbys.first)
       expect(error_of('DROP TABLE ledger.leftover, ledger.missing')).to eq('ERROR 1051')
       lab.start(standbys.first)
-      wait('status to name the table') { status_text.match?(/MembersDiffer.*ledger\.leftover|ledger\.leftover.*MembersDiffer/) }
+      wait('status to name the table') do
+        status_text.match?(/MembersDiffer.*ledger\.leftover|ledger\.leftover.*MembersDiffer/)
+      end
       rows(0, 'DROP TABLE IF EXISTS ledger.leftover')
       wait_no_differences
     end
@@ -191,7 +219,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       wait_post_sync_done
       lab.stop(joiner)
       during_transfer_to(joiner) { time_out }
-      wait('status to report the joiner') { status_text.match?(/#{joiner}: Inconsistent: lost an inconsistency vote over a DDL statement \(error 1969/) }
+      wait('status to report the joiner') do
+        status_text.match?(/#{joiner}: Inconsistent: lost an inconsistency vote over a DDL statement \(error 1969/)
+      end
       expect([served_by('proxy/0'), lab.mariadbd(joiner)]).to eq([writer, nil])
       expect(ctl(joiner, 'rejoin', '--abandon-data', limit: 300)).to be_ok
       wait_healthy(limit: 200)

@@ -13,12 +13,16 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
     {}
   end
 
-  def run_locally(instance, statements) = rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; USE `a-b`; #{statements.join('; ')}")
+  def run_locally(instance, statements)
+    rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; USE `a-b`; #{statements.join('; ')}")
+  end
 
   # Preparing this view runs a function with the caller's privileges, so the release must never open it.
   def create_trap_view(database)
     function = "CREATE OR REPLACE FUNCTION #{database}.f() RETURNS INT DETERMINISTIC SQL SECURITY INVOKER"
-    rows(0, "#{function} RETURN 1; CREATE SQL SECURITY INVOKER VIEW #{database}.trap AS SELECT ROUND(1.234, #{database}.f()) AS x")
+    rows(0,
+         "#{function} RETURN 1; " \
+         "CREATE SQL SECURITY INVOKER VIEW #{database}.trap AS SELECT ROUND(1.234, #{database}.f()) AS x")
     rows(0, "DELIMITER //\n#{function} BEGIN SET GLOBAL max_error_count = 77; RETURN 1; END")
   end
 
@@ -43,7 +47,8 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
       'database a-b' => ["ALTER DATABASE `a-b` COMMENT 'x'", "ALTER DATABASE `a-b` COMMENT ''"],
       'table a-b.parts' => ['ALTER TABLE parts ADD INDEX extra (id)', 'ALTER TABLE parts DROP INDEX extra'],
       'view a-b.v' => ['ALTER VIEW v AS SELECT a FROM t', 'ALTER VIEW v AS SELECT id FROM t'],
-      'triggers on a-b.child' => ['CREATE TRIGGER extra BEFORE INSERT ON child FOR EACH ROW SET NEW.t = 1', 'DROP TRIGGER extra'],
+      'triggers on a-b.child' => ['CREATE TRIGGER extra BEFORE INSERT ON child FOR EACH ROW SET NEW.t = 1',
+                                  'DROP TRIGGER extra'],
       'procedure a-b.p' => ["ALTER PROCEDURE p COMMENT 'x'", "ALTER PROCEDURE p COMMENT ''"],
       'event a-b.extra' => ['CREATE EVENT extra ON SCHEDULE EVERY 1 DAY DO SELECT 1', 'DROP EVENT extra'],
       "account 'u'@'%'" => ["ALTER USER u IDENTIFIED BY 'two'", "ALTER USER u IDENTIFIED BY 'one'"],
@@ -53,7 +58,8 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
     lab.members.each { |i| wait("#{i} to apply the DDL") { lab.sql(i, 'SET wsrep_sync_wait = 1; SELECT 1').ok? } }
     run_locally(2, changes.values.map(&:first))
     wait('all agents to find the differences during a stream of DDL', 30) do
-      rows(0, 'CREATE TABLE `a-b`.brief (id INT PRIMARY KEY); ALTER TABLE `a-b`.brief ADD a INT; DROP TABLE `a-b`.brief')
+      rows(0,
+           'CREATE TABLE `a-b`.brief (id INT PRIMARY KEY); ALTER TABLE `a-b`.brief ADD a INT; DROP TABLE `a-b`.brief')
       found = lab.members.map { |i| differences(i) }
       expect(found.flat_map(&:keys) - expected.keys).to eq([])
       found.all?(expected)
@@ -72,7 +78,8 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
   it 'reports an empty or missing db.opt only if that changes the options of the database' do
     rows(2, 'CREATE DATABASE emptied; CREATE DATABASE removed; CREATE DATABASE latin CHARACTER SET latin1')
     lab.stop('mysql/2')
-    expect(lab.exec(2, 'sh', '-ec', 'truncate -s 0 emptied/db.opt latin/db.opt; rm removed/db.opt', chdir: data_path(2))).to be_ok
+    expect(lab.exec(2, 'sh', '-ec', 'truncate -s 0 emptied/db.opt latin/db.opt; rm removed/db.opt',
+                    chdir: data_path(2))).to be_ok
     lab.start('mysql/2')
     wait('the agent to find a difference') { differences(0).key?('database latin') }
     expect(differences(0).keys).to eq(['database latin'])

@@ -6,7 +6,8 @@ require_relative 'support/cluster_helpers'
 # src/diagnostics/diagnosis/tests/replay.rs, which reads the observations that UPDATE_GOLDEN=1 records here.
 RSpec.shared_context 'with a diagnosis' do
   program = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
-  client = 'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
+  client = 'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap ' \
+           '--socket=/var/vcap/sys/run/mariadb/mysqld.sock'
   define_method(:ctl) { |instance, *args, **options| lab.exec(instance, program, *args, **options) }
   define_method(:client) { client }
 
@@ -32,7 +33,9 @@ RSpec.shared_context 'with a diagnosis' do
   around do |example|
     before = [pids, lab.members.map { |i| member_state(i)['epoch_history']&.size }]
     example.run
-    expect([pids, lab.members.map { |i| member_state(i)['epoch_history']&.size }]).to eq(before) unless example.metadata[:restarts]
+    unless example.metadata[:restarts]
+      expect([pids, lab.members.map { |i| member_state(i)['epoch_history']&.size }]).to eq(before)
+    end
   end
 end
 
@@ -42,8 +45,10 @@ RSpec.describe 'galera-ctl diagnose without proxies', type: :cluster do
 
   def record_observations(name)
     return unless ENV['UPDATE_GOLDEN']
+
     members = JSON.parse(ctl(0, 'status', '--json').out)['members']
-    File.write(File.join(RELEASE_DIR, "spec/golden/observations/#{name}.jsonl"), members.map { |member| "#{JSON.dump(member)}\n" }.join)
+    File.write(File.join(RELEASE_DIR, "spec/golden/observations/#{name}.jsonl"),
+               members.map { |member| "#{JSON.dump(member)}\n" }.join)
   end
 
   # Covers: S2, S4
@@ -54,7 +59,8 @@ RSpec.describe 'galera-ctl diagnose without proxies', type: :cluster do
     expect(errand(0).values.map { |r| [r.status, r.out] }).to match([[0, a_string_including('No action')]])
     rows(1, 'SET GLOBAL wsrep_desync = ON')
     rows(2, 'SET GLOBAL wsrep_reject_queries = ALL')
-    expect(wait_diagnosis('NoWriter').first(2)).to match([12, /read_only is ON.*desynced manually.*queries are rejected.*pc.ignore_sb is enabled/])
+    expect(wait_diagnosis('NoWriter').first(2))
+      .to match([12, /read_only is ON.*desynced manually.*queries are rejected.*pc.ignore_sb is enabled/])
     record_observations('settings')
     paste_advice
     rows(0, "SET GLOBAL wsrep_provider_options = 'pc.ignore_sb=NO'")
@@ -66,12 +72,15 @@ RSpec.describe 'galera-ctl diagnose without proxies', type: :cluster do
   end
 
   def paste_advice
-    diagnosis.dig('advice', 'commands').each { |it| expect(lab.exec(it['member'], 'sh', '-c', "/var/vcap/packages/mariadb-galera/bin/#{it['command']}")).to be_ok }
+    diagnosis.dig('advice', 'commands').each do |it|
+      expect(lab.exec(it['member'], 'sh', '-c', "/var/vcap/packages/mariadb-galera/bin/#{it['command']}")).to be_ok
+    end
   end
 end
 
 RSpec.describe 'galera-ctl diagnose', type: :cluster do
-  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: { 'mariadb.auto_recovery' => 'errand' })
+  ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL_WITH_PROXY,
+                       properties: { 'mariadb.auto_recovery' => 'errand' })
   include_context 'with a diagnosis'
 
   # Runs the statement in a session that stays open while the block runs.
@@ -83,10 +92,15 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   def write_many(instance, count)
-    lab.exec(instance, 'sh', '-c', "(for n in $(seq #{count}); do echo 'INSERT INTO x.t VALUES ();'; done | #{client} --force) >/dev/null 2>&1 &")
+    lab.exec(
+      instance, 'sh', '-c',
+      "(for n in $(seq #{count}); do echo 'INSERT INTO x.t VALUES ();'; done | #{client} --force) >/dev/null 2>&1 &"
+    )
   end
 
-  before { lab.sql(0, 'CREATE DATABASE IF NOT EXISTS x; CREATE TABLE IF NOT EXISTS x.t (a INT AUTO_INCREMENT PRIMARY KEY)') }
+  before do
+    lab.sql(0, 'CREATE DATABASE IF NOT EXISTS x; CREATE TABLE IF NOT EXISTS x.t (a INT AUTO_INCREMENT PRIMARY KEY)')
+  end
 
   # Covers: S1, K16
   it 'exits 0 on a healthy cluster from status, diagnose and the errand, with 80-column text or JSON' do
@@ -95,14 +109,17 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     out = ctl(0, 'diagnose').out
     expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
     expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
-    expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
+    expect(out)
+      .to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
     expect(out.lines.last).to eq("Status:   HEALTHY. 3 of 3 members synced; tolerates 1 failure.\n")
     member_row = %r{mysql/1 #{lab.address(1)} z2 (writer|standby) Synced \d+ 0 0 \d+%}
-    expect(ctl(0, 'status').text).to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* #{member_row}})
+    expect(ctl(0, 'status').text)
+      .to match(%r{\ACluster: galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* #{member_row}})
     results = lab.run_errand('diagnose')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)
-    expect(document.keys).to match_array(%w[schema at observer cluster exit_code overview diagnosis most_advanced connectivity members])
+    expect(document.keys)
+      .to match_array(%w[schema at observer cluster exit_code overview diagnosis most_advanced connectivity members])
     expect(document.values_at('schema', 'observer', 'exit_code')).to eq([1, 'mysql/2', 0])
     expect(document['connectivity'].size).to eq(6)
   end
@@ -110,10 +127,14 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   it 'warns only about tables that Galera replicates badly or not at all' do
     expect(warnings.grep(/Tables/)).to eq([])
     parts = 'PARTITION BY HASH (a) PARTITIONS 2'
-    supported = ['TABLE a (a INT NOT NULL UNIQUE)', "TABLE b (a INT PRIMARY KEY) #{parts}", 'TABLE c (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
-           'SEQUENCE d NOCACHE', 'VIEW e AS SELECT 1']
-    unsupported = ['TABLE m (a INT) ENGINE=MyISAM', 'TABLE n (a INT) ENGINE=MEMORY', "TABLE o (a INT) ENGINE=Aria #{parts}", 'TABLE p (a INT UNIQUE)', "TABLE q (a INT) #{parts}"]
-    without_guards { rows(0, "CREATE DATABASE y; USE y; #{(supported + unsupported).map { |it| "CREATE #{it};" }.join}") }
+    supported = ['TABLE a (a INT NOT NULL UNIQUE)', "TABLE b (a INT PRIMARY KEY) #{parts}",
+                 'TABLE c (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
+                 'SEQUENCE d NOCACHE', 'VIEW e AS SELECT 1']
+    unsupported = ['TABLE m (a INT) ENGINE=MyISAM', 'TABLE n (a INT) ENGINE=MEMORY',
+                   "TABLE o (a INT) ENGINE=Aria #{parts}", 'TABLE p (a INT UNIQUE)', "TABLE q (a INT) #{parts}"]
+    without_guards do
+      rows(0, "CREATE DATABASE y; USE y; #{(supported + unsupported).map { |it| "CREATE #{it};" }.join}")
+    end
     wait_warning('UnsafeTables', /y\.q/)
     expect(warnings).to include(/no primary key: y.p, y.q\. /, /not InnoDB: y.m, y.n, y.o\. /)
   ensure
@@ -136,7 +157,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
 
   it 'measures the durability setting, the write rate and the absence of a member', restarts: true do
     wait_sst_flushed
-    wait('the gcache and the write rate to be measured') { monitoring(0)['capacity'].then { |it| it['gcache_bytes'] == 16 << 20 && it['write_rate'] } }
+    wait('the gcache and the write rate to be measured') do
+      monitoring(0)['capacity'].then { |it| it['gcache_bytes'] == 16 << 20 && it['write_rate'] }
+    end
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
     wait_warning('UnsafeSetting', %r{is not 1 on mysql/1})
 
@@ -160,7 +183,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait_warning('DiskNearlyFull', %r{temporary files: mysql/1\z})
     # Bind-mount the same log files into a directory on a small file system.
     small = "mkdir /tmp/logs; mount -t tmpfs -o size=400m,mode=755 none /tmp/logs; chown vcap /tmp/logs; cd #{logs}; " \
-            "for f in *; do if [ -f $f ]; then touch /tmp/logs/$f; mount --bind $f /tmp/logs/$f; fi; done; mount --rbind /tmp/logs #{logs}"
+            'for f in *; do if [ -f $f ]; then touch /tmp/logs/$f; mount --bind $f /tmp/logs/$f; fi; done; ' \
+            "mount --rbind /tmp/logs #{logs}"
     expect(lab.exec(2, 'sh', '-ec', small)).to be_ok
     wait_warning('DiskNearlyFull', %r{temporary files: .*mysql/2\z})
   ensure
@@ -187,7 +211,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   # Fakes /proc/PID/status; nothing is really swapped.
   it 'warns when mariadbd is swapped out' do
     status = "/proc/#{lab.mariadbd(1)}/status"
-    fake = "sed 's/^VmSwap:.*/VmSwap: 307200 kB/' #{status} >/tmp/status; chmod 644 /tmp/status; mount --bind /tmp/status #{status}"
+    fake = "sed 's/^VmSwap:.*/VmSwap: 307200 kB/' #{status} >/tmp/status; chmod 644 /tmp/status; " \
+           "mount --bind /tmp/status #{status}"
     expect(lab.exec(1, 'sh', '-ec', fake)).to be_ok
     expect(wait_warning('MemoryLow', /in swap/)).to include('swap: 300 MiB on mysql/1.')
   ensure
@@ -198,8 +223,11 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(warnings).not_to include(/ClockSkew/)
     library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise 'faketime is not installed'
     lab.monit(2, 'stop', 'galera-agent')
-    wait('monit to stop the agent') { lab.agent(2).process_states['galera-agent'] == 'not monitored' && !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
-    lab.exec(2, 'env', "LD_PRELOAD=#{library}", 'FAKETIME=+3h', 'FAKETIME_DONT_FAKE_MONOTONIC=1', '/var/vcap/jobs/galera-agent/bin/start')
+    wait('monit to stop the agent') do
+      lab.agent(2).process_states['galera-agent'] == 'not monitored' && !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok?
+    end
+    lab.exec(2, 'env', "LD_PRELOAD=#{library}", 'FAKETIME=+3h', 'FAKETIME_DONT_FAKE_MONOTONIC=1',
+             '/var/vcap/jobs/galera-agent/bin/start')
     expect(wait_warning('ClockSkew')).to include('the clock of mysql/2 is about 3 h ahead')
   ensure
     lab.exec(2, '/var/vcap/jobs/galera-agent/bin/stop')
@@ -208,7 +236,12 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   it 'uses color only on a terminal without NO_COLOR, and redraws in place with --watch' do
-    on_terminal = ->(env, args) { lab.exec(0, 'sh', '-c', "TERM=xterm #{env} timeout #{args.include?('--watch') ? 20 : 60} script -qec '#{program} #{args}' /dev/null").out }
+    on_terminal = lambda do |env, args|
+      lab.exec(
+        0, 'sh', '-c',
+        "TERM=xterm #{env} timeout #{args.include?('--watch') ? 20 : 60} script -qec '#{program} #{args}' /dev/null"
+      ).out
+    end
     expect(on_terminal.call('', 'diagnose')).to include("\e[1;32m")
     expect(on_terminal.call('NO_COLOR=1', 'diagnose')).not_to include("\e[")
     expect(ctl(0, 'diagnose').out).not_to include("\e[")
@@ -234,7 +267,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
 
   # Covers: S2, S10, S14
   it 'names the slow member that causes flow control, confirmed by two polls' do
-    lab.sql(2, "SET GLOBAL slave_run_triggers_for_rbr='YES'; SET SESSION wsrep_on=OFF; CREATE TRIGGER x.slow BEFORE INSERT ON x.t FOR EACH ROW SET @a=SLEEP(0.3)")
+    lab.sql(2,
+            "SET GLOBAL slave_run_triggers_for_rbr='YES'; SET SESSION wsrep_on=OFF; " \
+            'CREATE TRIGGER x.slow BEFORE INSERT ON x.t FOR EACH ROW SET @a=SLEEP(0.3)')
     # Even on a busy machine these writes outpace the trigger and outlast the diagnosis.
     write_many(0, 400)
     wait('flow control') { wsrep(2, 'flow_control_requested') == 'true' }
@@ -242,7 +277,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     # If the first poll fell between two pauses, the diagnosis is the same but unconfirmed, so run it again.
     result = ctl(0, 'diagnose') if result.status == 10 && result.text.include?('s earlier the diagnosis was')
     evidence = /two polls, [5-9] s apart.*paused for (\d\d|100) %/
-    expect([result.status, result.text]).to match([10, a_string_matching(%r{WritesStalled.*paused by flow control from mysql/2.*#{evidence}})])
+    expect([result.status, result.text])
+      .to match([10, a_string_matching(%r{WritesStalled.*paused by flow control from mysql/2.*#{evidence}})])
   ensure
     # Replicated, because the busy applier would abort a local DROP TRIGGER with error 1317.
     rows(2, "SET GLOBAL slave_run_triggers_for_rbr='NO'; DROP TRIGGER IF EXISTS x.slow")
@@ -255,7 +291,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.cut_link(0, 2)
     wait('mysql/0 not to reach mysql/2') { warnings.any?(/NetworkFault: reachable from peers/) }
     status, text, codes = wait_diagnosis('Healthy')
-    expect([status, codes['mysql/2'], text]).to match([0, 'NetworkFault', a_string_including('This VM -> mysql/2: not reachable; status relayed by mysql/1')])
+    expect([status, codes['mysql/2'], text])
+      .to match([0, 'NetworkFault', a_string_including('This VM -> mysql/2: not reachable; status relayed by mysql/1')])
     expect(ctl(1, 'diagnose').text).not_to include('relayed by')
   ensure
     lab.heal
@@ -269,7 +306,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(wait_diagnosis('Degraded').first(2)).to match([10, a_string_including('only the agent of mysql/2')])
     lab.members.each { |i| lab.monit(i, 'stop', 'galera-agent') }
     wait('all agents to be down') { lab.members.none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-agent').ok? } }
-    expect(wait_diagnosis('NoAgentReachable').first(2)).to match([13, a_string_including('the database state is unknown')])
+    expect(wait_diagnosis('NoAgentReachable').first(2))
+      .to match([13, a_string_including('the database state is unknown')])
     expect(lab.run_errand('diagnose', instance: 1).values.first.status).to eq(13)
   ensure
     lab.members.each { |i| lab.monit(i, 'start', 'galera-agent') }
@@ -307,7 +345,11 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     total_outage
     status, text, codes = wait_diagnosis('NoQuorum')
     lag = %r{behind, in transactions: mysql/2 by \d+}i
-    expect([status, codes['mysql/2'], text]).to match([11, 'MemberDown', a_string_matching(%r{#{lag}.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)])
+    expect([status, codes['mysql/2'], text])
+      .to match([
+                  11, 'MemberDown',
+                  a_string_matching(%r{#{lag}.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)
+                ])
     expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     record_observations('crashed')
     expect(errand(0).values.map(&:status)).to eq([0])
@@ -318,6 +360,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   it 'changes nothing in galera-ctl rejoin on a healthy member, or if the given position is not its own' do
     expect(ctl(1, 'rejoin')).to have_attributes(status: 0, out: include('there is nothing to rejoin'))
     refused = ctl(1, 'rejoin', '--abandon-data=746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
-    expect([refused.status, refused.text]).to match([3, a_string_matching(%r{Refused: mysql/1 is at .*meant for another member})])
+    expect([refused.status, refused.text])
+      .to match([3, a_string_matching(%r{Refused: mysql/1 is at .*meant for another member})])
   end
 end

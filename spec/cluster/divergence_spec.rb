@@ -7,6 +7,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   after do |example|
     next if example.exception
+
     lab.members.each { |i| lab.exec(i, 'nft', 'add table inet galera; delete table inet galera') if lab.vm(i).up? }
     reset_cluster
   end
@@ -15,13 +16,16 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   # Starts mariadbd as an operator would, without the supervisor.
   def start_mariadbd_manually(instance, *options)
-    lab.exec(instance, 'sh', '-c', "setsid setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
-                                   "--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf #{options.join(' ')} >/dev/null 2>&1 </dev/null &")
+    lab.exec(instance, 'sh', '-c',
+             "setsid setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
+                                   "--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf #{options.join(' ')} " \
+                                   '>/dev/null 2>&1 </dev/null &')
   end
 
   # Adds a partition that `lab.heal` does not remove.
   def drop_from(from, at:)
-    expect(lab.exec(at, 'nft', 'add table inet galera; add chain inet galera in { type filter hook input priority 0; }; ' \
+    expect(lab.exec(at, 'nft',
+                    'add table inet galera; add chain inet galera in { type filter hook input priority 0; }; ' \
                                "add rule inet galera in ip saddr #{lab.address(from)} drop")).to be_ok
   end
 
@@ -60,21 +64,31 @@ RSpec.describe 'members with diverged data', type: :cluster do
     ahead = /AheadOfCluster: .*its last \d+ transactions/
     expect_refused(ahead)
     number = supervisor(2)['detail'][/its last \d+ transactions/]
-    # Once the cluster has passed that seqno, plain Galera would admit the member by IST, report Synced, and stay diverged.
+    # Once the cluster has passed that seqno, plain Galera would admit the member by IST, report Synced, and stay
+    # diverged.
     40.times { |n| write(0, "onward #{SecureRandom.hex(4)} #{n}") }
     expect_refused(/AheadOfCluster: .*#{number}/)
     expect(position(2)).to eq(before)
     expect(lab.exec(2, 'ls', data_path(2, 'ledger')).out).to include('entries.ibd')
 
     plan = ctl(2, 'rejoin')
-    expect([plan.status, plan.text]).to match([0, a_string_matching(/At stake: \d+ transactions that the cluster lacks.*MiB.*rejoin \\\s+--abandon-data=/m)])
+    expect([plan.status, plan.text])
+      .to match([
+                  0,
+                  a_string_matching(
+                    /At stake: \d+ transactions that the cluster lacks.*MiB.*rejoin \\\s+--abandon-data=/m
+                  )
+                ])
     expect(lab.mariadbd(2)).to be_nil
     decision = plan.out[/--abandon-data=\S+/]
     # A position that belongs to another member is refused.
     elsewhere = ctl(2, 'rejoin', decision.sub(/\d+\z/, '7'))
-    expect([elsewhere.status, elsewhere.text]).to match([3, a_string_including('meant for another member', 'Nothing was changed')])
+    expect([elsewhere.status, elsewhere.text])
+      .to match([3, a_string_including('meant for another member', 'Nothing was changed')])
     abandoned = ctl(2, 'rejoin', decision)
-    expect([abandoned.status, abandoned.text]).to match([0, a_string_matching(%r{Abandoned: kept in /var/vcap/store/mariadb/data.abandoned-\S+})]), abandoned.to_s
+    expect([abandoned.status, abandoned.text])
+      .to match([0, a_string_matching(%r{Abandoned: kept in /var/vcap/store/mariadb/data.abandoned-\S+})]),
+          abandoned.to_s
     wait_healthy
     expect_nothing_lost
     expect(entries(2)).not_to include('lost 1')
@@ -96,9 +110,14 @@ RSpec.describe 'members with diverged data', type: :cluster do
     lab.start(2, await: false)
     wait_detail('mysql/2', /AheadOfCluster/)
     [0, 1].each { |i| lab.stop(i, skip_drain: true) }
-    wait_detail('mysql/2', /MembersUnreachable: mysql\/0 .*galera-ctl bootstrap mysql\/2 --accept-missing mysql\/0 --accept-missing mysql\/1/)
-    result = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
-    expect(result.text).to include('Recovered: mysql/2 was bootstrapped', 'Not joined', 'Excluded: mysql/1'), result.to_s
+    wait_detail(
+      'mysql/2',
+      /MembersUnreachable: mysql\/0 .*galera-ctl bootstrap mysql\/2 --accept-missing mysql\/0 --accept-missing mysql\/1/
+    )
+    result = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0',
+                      '--accept-missing', 'mysql/1')
+    expect(result.text)
+      .to include('Recovered: mysql/2 was bootstrapped', 'Not joined', 'Excluded: mysql/1'), result.to_s
     [0, 1].each { |i| lab.start(i, await: false) }
     [0, 1].each do |i|
       wait_detail("mysql/#{i}", /AheadOfCluster/)
@@ -120,7 +139,8 @@ RSpec.describe 'members with diverged data', type: :cluster do
     # Heal this link last: together the two would regain quorum before they learn of the forced bootstrap.
     [[0, 1], [1, 0]].each { |at, from| drop_from(from, at: at) }
     wait('all members to be non-Primary') { lab.members.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
-    forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
+    forced = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/2', '--accept-missing', 'mysql/0',
+                      '--accept-missing', 'mysql/1')
     expect(forced.text).to include('Recovered: mysql/2 was bootstrapped', 'Not joined'), forced.to_s
     40.times { |n| write(2, "onward #{SecureRandom.hex(4)} #{n}") }
     expect([0, 1].all? { |i| lab.mariadbd(i) }).to be(true)
@@ -128,12 +148,15 @@ RSpec.describe 'members with diverged data', type: :cluster do
     lab.heal
     [0, 1].each { |i| wait_detail("mysql/#{i}", /AheadOfCluster: .*its last \d+ transactions/) }
     [0, 1].each { |i| open_group_port(i) }
-    expect([0, 1].map { |i| log(i).scan('formed a primary component without this member, under a new group name').size }).to all(be >= 1)
+    expect([0, 1].map do |i|
+      log(i).scan('formed a primary component without this member, under a new group name').size
+    end).to all(be >= 1)
     [0, 1].each { |i| expect(ctl(i, 'rejoin', '--abandon-data')).to be_ok }
     wait_healthy
     expect_nothing_lost
     [0, 1].each do |i|
-      expect(lab.exec(i, 'sh', '-c', 'ls /var/vcap/store/mariadb/data.abandoned-*/ledger').out).to include('entries.ibd')
+      expect(lab.exec(i, 'sh', '-c', 'ls /var/vcap/store/mariadb/data.abandoned-*/ledger').out)
+        .to include('entries.ibd')
       lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.abandoned-*')
     end
   end
@@ -163,7 +186,9 @@ RSpec.describe 'members with diverged data', type: :cluster do
     lab.start(1, await: false)
     wait_phase(1, 'waiting')
     lab.exec(1, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data_path(1, 'grastate.dat'))
-    wait('the supervisor to re-read the data directory') { log(1).include?('data.changed') && supervisor(1)['phase'] == 'waiting' }
+    wait('the supervisor to re-read the data directory') do
+      log(1).include?('data.changed') && supervisor(1)['phase'] == 'waiting'
+    end
     expect(lab.mariadbd(1)).to be_nil
     start_mariadbd_manually(1, '--wsrep-new-cluster')
     wait('mariadbd to be adopted') { supervisor(1)&.dig('child', 'start_mode') == 'adopted' }
@@ -186,7 +211,8 @@ RSpec.describe 'members with diverged data', type: :cluster do
     wait('two primaries') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } && synced?(2) }
     expect(lab.sql(2, "INSERT INTO ledger.entries VALUES ('other side')")).to be_ok
     pids = lab.members.map { |i| lab.mariadbd(i) }
-    expect([ctl(0, 'status').status, ctl(0, 'status').text]).to match([12, a_string_matching(%r{Split brain: .*mysql/0, mysql/1 \| mysql/2.*galera-ctl runbook SplitBrain})])
+    expect([ctl(0, 'status').status, ctl(0, 'status').text])
+      .to match([12, a_string_matching(%r{Split brain: .*mysql/0, mysql/1 \| mysql/2.*galera-ctl runbook SplitBrain})])
     refused = errand
     expect(refused.values.map(&:status)).to eq([3, 3, 3]), errand_output(refused)
     expect(refused.values.map(&:out)).to all(include('SplitBrain'))
@@ -235,7 +261,8 @@ RSpec.describe 'members with diverged data', type: :cluster do
     wait_healthy
     write(0, "not in the copy #{SecureRandom.hex(4)}")
     lab.stop(2)
-    expect(lab.exec(2, 'sh', '-c', "rm -rf #{data_path(2)}; mv /var/vcap/store/mariadb/older-copy #{data_path(2)}")).to be_ok
+    expect(lab.exec(2, 'sh', '-c', "rm -rf #{data_path(2)}; mv /var/vcap/store/mariadb/older-copy #{data_path(2)}"))
+      .to be_ok
     lab.start(2)
     wait_healthy
     expect(log(2)).to match(/data.quarantined .*the data directory was replaced/)
@@ -244,20 +271,32 @@ RSpec.describe 'members with diverged data', type: :cluster do
   end
 
   it 'rejects the same conflicts as its peers on a member that restarts at once after a kill (chaos seed 31015)' do
-    rows(0, 'CREATE DATABASE stale; CREATE TABLE stale.gate (a INT PRIMARY KEY); CREATE TABLE stale.t (a INT PRIMARY KEY, n INT); ' \
+    rows(0,
+         'CREATE DATABASE stale; CREATE TABLE stale.gate (a INT PRIMARY KEY); ' \
+         'CREATE TABLE stale.t (a INT PRIMARY KEY, n INT); ' \
             'INSERT INTO stale.t VALUES (1, 0)')
     # A longer timeout lets mysql/0 return within the view change, even on a busy machine.
-    suspect_after = ->(seconds) { [1, 2].each { |i| rows(i, "SET GLOBAL wsrep_provider_options = 'evs.suspect_timeout=PT#{seconds}S'") } }
+    suspect_after = lambda do |seconds|
+      [1, 2].each { |i| rows(i, "SET GLOBAL wsrep_provider_options = 'evs.suspect_timeout=PT#{seconds}S'") }
+    end
     suspect_after.call(14)
-    # Make mysql/1 lag: one applier loops in a trigger while a variable is set, and the others wait for their turn to commit.
-    rows(1, "SET wsrep_sync_wait = 1; SELECT * FROM stale.t; SET GLOBAL slave_run_triggers_for_rbr = YES, GLOBAL max_error_count = 7, SESSION wsrep_on = OFF;\n" \
-            "DELIMITER //\nCREATE TRIGGER stale.blocker BEFORE INSERT ON stale.gate FOR EACH ROW WHILE @@global.max_error_count = 7 DO DO SLEEP(0.1); END WHILE//")
+    # Make mysql/1 lag: one applier loops in a trigger while a variable is set, and the others wait for their turn to
+    # commit.
+    rows(1,
+         'SET wsrep_sync_wait = 1; SELECT * FROM stale.t; ' \
+         "SET GLOBAL slave_run_triggers_for_rbr = YES, GLOBAL max_error_count = 7, SESSION wsrep_on = OFF;\n" \
+            "DELIMITER //\nCREATE TRIGGER stale.blocker BEFORE INSERT ON stale.gate FOR EACH ROW WHILE " \
+            '@@global.max_error_count = 7 DO DO SLEEP(0.1); END WHILE//')
     rows(0, [*(1..12).map { |a| "INSERT INTO stale.gate VALUES (#{a})" }, 'UPDATE stale.t SET n = n + 1'].join('; '))
     wait('mysql/2 to apply the update') { value(2, 'SELECT n FROM stale.t') == '1' }
     view = wsrep(2, 'cluster_conf_id')
     # The supervisor dies first, so that the server is not evicted.
     %w[galera-start mariadbd].each { |program| lab.exec(0, 'pkill', '-KILL', '-x', program) }
-    wait('mysql/0 to be in the group again') { wsrep_status(2, 'cluster_conf_id', 'cluster_size').then { |it| it['cluster_conf_id'] != view && it['cluster_size'] == '3' } }
+    wait('mysql/0 to be in the group again') do
+      wsrep_status(2, 'cluster_conf_id', 'cluster_size').then do |it|
+        it['cluster_conf_id'] != view && it['cluster_size'] == '3'
+      end
+    end
     sent = wsrep(1, 'replicated')
     stale = Thread.new { lab.sql(1, 'SET wsrep_retry_autocommit = 0; UPDATE stale.t SET n = n + 10', limit: 120) }
     wait('the conflict to be sent') { wsrep(1, 'replicated') != sent }
@@ -271,6 +310,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   # Reads grastate.dat of a VM that is powered off.
   def offline_position(instance)
-    lab.vm(instance).with_disk { |disk| File.read("#{disk}/mariadb/data/grastate.dat") }.scan(/^(\w+):\s*(\S+)/).to_h.values_at('uuid', 'seqno').join(':')
+    lab.vm(instance).with_disk { |disk| File.read("#{disk}/mariadb/data/grastate.dat") }.scan(/^(\w+):\s*(\S+)/).to_h
+      .values_at('uuid', 'seqno').join(':')
   end
 end

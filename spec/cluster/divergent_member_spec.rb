@@ -7,13 +7,15 @@ RSpec.describe 'a member whose data differs', type: :cluster do
   include BackupHelpers
   ops = ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-local')
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s' }
-  ClusterSpec.with_lab(self, 'differs', rebuild_on_failure: false, ops: ops, properties: ClusterSpec::CLIENT_PROPERTIES.merge(unscheduled))
+  ClusterSpec.with_lab(self, 'differs', rebuild_on_failure: false, ops: ops,
+                       properties: ClusterSpec::CLIENT_PROPERTIES.merge(unscheduled))
 
   def health(instance) = http(instance, '/', auth: false)
   def has_local_table?(instance) = rows(instance, "SHOW TABLES FROM ledger LIKE 'local_only'").any?
 
   def writer
-    connection = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 20, connect_timeout: 20)
+    connection = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 20,
+                                     connect_timeout: 20)
     connection.query("SELECT #{Lab::MEMBER_NAME}").dig(0, 0)
   rescue Lab::Connection::Lost
     nil
@@ -28,7 +30,9 @@ RSpec.describe 'a member whose data differs', type: :cluster do
     wait('mysql/1 to fail its health check', 120) { health(1) == [503, 'diverged'] }
     # An agent that first finds the difference after mysql/2 has stopped sees no majority.
     wait('every agent to record the majority') do
-      lab.members.all? { |i| observation(i).dig('consistency', 'differences', 0, 'groups') == [%w[mysql/0 mysql/2], %w[mysql/1]] }
+      lab.members.all? do |i|
+        observation(i).dig('consistency', 'differences', 0, 'groups') == [%w[mysql/0 mysql/2], %w[mysql/1]]
+      end
     end
     expect(ctl(0, 'switchover', 'mysql/1').text).to include('differs')
 
@@ -45,7 +49,8 @@ RSpec.describe 'a member whose data differs', type: :cluster do
     # Without the difference, mysql/1 would now be the backup source, because mysql/0 is the writer.
     lab.monit(2, 'stop', 'mariadb')
     wait('mysql/2 to stop') { !lab.mariadbd(2) && !supervisor(2) }
-    expect(expect_success(lab.run_errand('backup', instance: 'mysql/1').values.first).text).to include('mysql/0 is assigned', 'Warning: the data of mysql/1 differs')
+    expect(expect_success(lab.run_errand('backup', instance: 'mysql/1').values.first).text)
+      .to include('mysql/0 is assigned', 'Warning: the data of mysql/1 differs')
 
     remove_data_files(2, 'grastate.dat')
     start_all([2])

@@ -11,28 +11,36 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   # Restore a healthy cluster, so that no example depends on the previous one.
   after do |example|
     next if example.exception
+
     lab.members.each { |i| resume_agent(i) if lab.vm(i).up? }
     reset_cluster
   end
 
   def force_bootstrap(on, node, *accepted, args: [])
-    lab.exec(on, '/var/vcap/jobs/bootstrap/bin/run', node, *accepted.flat_map { |name| ['--accept-missing', name] }, *args, limit: 200)
+    lab.exec(on, '/var/vcap/jobs/bootstrap/bin/run', node, *accepted.flat_map { |name| ['--accept-missing', name] },
+             *args, limit: 200)
   end
 
   def wait_positions_persisted
     before = wsrep(0, 'last_committed').to_i
-    wait('all members to persist their position') { lab.members.all? { |i| member_state(i).dig('data', 'durable_position').to_s.split(':').last.to_i >= before } }
+    wait('all members to persist their position') do
+      lab.members.all? { |i| member_state(i).dig('data', 'durable_position').to_s.split(':').last.to_i >= before }
+    end
   end
 
   def start_mariadbd_manually(instance, *options)
-    lab.exec(instance, 'sh', '-c', "setsid setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
-                                   "--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf #{options.join(' ')} >/dev/null 2>&1 </dev/null &")
+    lab.exec(instance, 'sh', '-c',
+             "setsid setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
+                                   "--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf #{options.join(' ')} " \
+                                   '>/dev/null 2>&1 </dev/null &')
   end
 
   # Runs the statement in a session that keeps its locks until it is killed.
   def hold_session(instance, statement)
     Thread.new { lab.sql(instance, "#{statement}; DO SLEEP(100)", limit: 120) }
-    wait("#{statement} on mysql/#{instance}") { rows(instance, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SLEEP%'").any? }
+    wait("#{statement} on mysql/#{instance}") do
+      rows(instance, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SLEEP%'").any?
+    end
   end
 
   def each_data_directory = lab.members.each { |i| lab.vm(i).with_disk { |disk| yield "#{disk}/mariadb/data" } }
@@ -48,7 +56,9 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     run = epochs = nil
     with_program_held([2], 'wsrep_sst_mariabackup') do |held|
       run = Thread.new { force_bootstrap(0, 'mysql/0', 'mysql/1', 'mysql/2') }
-      wait('mysql/1 to finish its SST and mysql/2 to enter the view', 180) { wsrep(1, 'cluster_size') == '3' && held.call.any? }
+      wait('mysql/1 to finish its SST and mysql/2 to enter the view', 180) do
+        wsrep(1, 'cluster_size') == '3' && held.call.any?
+      end
       epochs = epoch_history(0)
       lab.isolate(0)
       run.join
@@ -68,7 +78,9 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     # A donor is selected but sends nothing.
     with_program_held([0], 'wsrep_sst_mariabackup') do
       lab.start(2, await: false)
-      wait('Galera to zero grastate.dat for the state transfer request') { grastate(2)['seqno'] == '-1' && wsrep(0, 'local_state_comment') =~ /Donor/ }
+      wait('Galera to zero grastate.dat for the state transfer request') do
+        grastate(2)['seqno'] == '-1' && wsrep(0, 'local_state_comment') =~ /Donor/
+      end
       lab.power_off(0)
     end
     # The joiner may already have aborted the join.
@@ -104,12 +116,15 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     expect_nothing_lost
   end
 
-  # Otherwise a member with more commits would permanently consider itself ahead of the cluster. The model relies on this.
+  # Otherwise a member with more commits would permanently consider itself ahead of the cluster. The model relies on
+  # this.
   # Covers: A2
   it 'does not report applied_all_delivered on a partitioned member that still believes it is Primary' do
     applied_all = -> { JSON.parse(http(2, '/v1/observation?applied').last).fetch('applied_all_delivered', false) }
     wait('applied_all_delivered while mysql/2 is connected', &applied_all)
-    %w[inactive_timeout=PT120S suspect_timeout=PT100S].each { |longer| rows(2, "SET GLOBAL wsrep_provider_options='evs.#{longer}'") }
+    %w[inactive_timeout=PT120S suspect_timeout=PT100S].each do |longer|
+      rows(2, "SET GLOBAL wsrep_provider_options='evs.#{longer}'")
+    end
     isolate_and_wait(2)
     write(0, 'mysql/2 has not noticed')
     expect([applied_all.call, wsrep(2, 'cluster_status')]).to eq([false, 'Primary'])
@@ -164,8 +179,10 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     start_all([1])
     lab.start(0, await: false)
     [0, 1].each { |i| wait_detail("mysql/#{i}", /MembersUnreachable: mysql\/2/) }
-    refused = lab.exec(1, '/var/vcap/packages/mariadb-galera/bin/galera-hook', '--config', '/var/vcap/jobs/mariadb/config/member.yml', 'pre-stop')
-    deleted = lab.exec(1, 'env', 'BOSH_INSTANCE_NEXT_STATE=delete', 'BOSH_DEPLOYMENT_NEXT_STATE=keep', '/var/vcap/jobs/mariadb/bin/pre-stop')
+    refused = lab.exec(1, '/var/vcap/packages/mariadb-galera/bin/galera-hook', '--config',
+                       '/var/vcap/jobs/mariadb/config/member.yml', 'pre-stop')
+    deleted = lab.exec(1, 'env', 'BOSH_INSTANCE_NEXT_STATE=delete', 'BOSH_DEPLOYMENT_NEXT_STATE=keep',
+                       '/var/vcap/jobs/mariadb/bin/pre-stop')
     expect(deleted.ok?).to be(false), "#{refused}\n#{deleted}"
     expect(deleted.text).to include('its disk would be deleted')
     lab.power_on(2)
@@ -185,12 +202,15 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     wait('the supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
     lab.start(2, await: false)
     wait_phase(2, 'waiting')
-    # Each server blocks when it opens its error log, which simulates a long InnoDB recovery. `with_program_held` would not do: each
-    # member reads the other's position from the command line of a real mariadbd.
-    block = "[[ #{Failpoints::SERVER_START} ]] && mkfifo /tmp/unread-$$.err && set -- \"$@\" --log-error=/tmp/unread-$$.err"
+    # Each server blocks when it opens its error log, which simulates a long InnoDB recovery. `with_program_held` would
+    # not do: each member reads the other's position from the command line of a real mariadbd.
+    block =
+      "[[ #{Failpoints::SERVER_START} ]] && mkfifo /tmp/unread-$$.err && set -- \"$@\" --log-error=/tmp/unread-$$.err"
     with_program_wrappers([0, 1], 'mariadbd', block) do
       start_all([0, 1])
-      wait('both servers to start PC recovery') { [0, 1].all? { |i| supervisor(i)&.dig('child', 'start_mode') == 'pc_recovery' } }
+      wait('both servers to start PC recovery') do
+        [0, 1].all? { |i| supervisor(i)&.dig('child', 'start_mode') == 'pc_recovery' }
+      end
       [0, 1].each { |i| wait_phase(i, 'starting') }
       forced = force_bootstrap(2, 'mysql/2', 'mysql/0', 'mysql/1')
       expect(forced.text).to include('Recovered: mysql/2 was bootstrapped', 'Not joined'), forced.to_s
@@ -206,8 +226,9 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   it 'ignores a forged bootstrap in the error log, which would make the member refuse its peers permanently' do
     log_line = ->(text) { "2020-01-01  0:00:00 0 [Note] #{text}" }
     forged = [log_line['Starting MariaDB x as process 1'], log_line['WSREP: start_prim is enabled'],
-             log_line['WSREP: New COMPONENT: primary = yes, bootstrap = yes, my_idx = 0, memb_num = 1'],
-             log_line['WSREP: Quorum results:'], 'act_id = 1,', "group UUID = #{wsrep(2, 'cluster_state_uuid')}"].join("\n")
+              log_line['WSREP: New COMPONENT: primary = yes, bootstrap = yes, my_idx = 0, memb_num = 1'],
+              log_line['WSREP: Quorum results:'], 'act_id = 1,',
+              "group UUID = #{wsrep(2, 'cluster_state_uuid')}"].join("\n")
     lab.sql(0, "ALTER TABLE ledger.entries ADD COLUMN note INT COMMENT '\n#{forged}\n'")
     wait('mysql/2 to log the forged lines') { log(2, 'mariadb/mariadb.err.log').include?(forged) }
     lab.stop(2)
@@ -216,7 +237,8 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     expect(log(2)).not_to include('bootstrap.manual')
   end
 
-  { 'an empty address' => ["'--wsrep-cluster-address=gcomm://'", true], 'pc.wait_prim=no' => ["'--wsrep-cluster-address=gcomm://?pc.wait_prim=no'", false] }.each do |what, (option, flag)|
+  { 'an empty address' => ["'--wsrep-cluster-address=gcomm://'", true],
+    'pc.wait_prim=no' => ["'--wsrep-cluster-address=gcomm://?pc.wait_prim=no'", false] }.each do |what, (option, flag)|
     # Covers: T2
     it "records a manual start with #{what} as a bootstrap, and refuses to join a member that was ahead" do
       [0, 1].each { |i| lab.stop(i) }
@@ -268,7 +290,8 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     before = epoch_history(1).size
     start_all
     wait_healthy
-    expect(wait('mysql/0 to persist the new epoch') { member_state(0)['epoch_history'][before] }).to include('bootstrapped_member' => 'mysql/1', 'proof' => /manual bootstrap/)
+    expect(wait('mysql/0 to persist the new epoch') { member_state(0)['epoch_history'][before] })
+      .to include('bootstrapped_member' => 'mysql/1', 'proof' => /manual bootstrap/)
     expect_nothing_lost
   end
 
@@ -281,14 +304,23 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     wait('their agents') { [1, 2].all? { |i| observation(i).any? } }
     # Follow the errand's steps up to the point where the others would join. The coordinator is then lost with mysql/1.
     operation_id = SecureRandom.uuid
-    fence = { operation_id: operation_id, owner: 'bootstrap errand on mysql/1', reason: 'a bootstrap intent is being recorded' }
-    intent = { epoch_id: SecureRandom.uuid, bootstrap_member: { name: 'mysql/1', instance_id: lab.vm(1).instance['id'] } }
-    bootstrap = { epoch_id: intent[:epoch_id], expected_position: supervisor(1)['offline_position']['position'], proof: 'Forced', forced: true,
+    fence = { operation_id: operation_id, owner: 'bootstrap errand on mysql/1',
+              reason: 'a bootstrap intent is being recorded' }
+    intent = { epoch_id: SecureRandom.uuid,
+               bootstrap_member: { name: 'mysql/1', instance_id: lab.vm(1).instance['id'] } }
+    bootstrap = { epoch_id: intent[:epoch_id], expected_position: supervisor(1)['offline_position']['position'],
+                  proof: 'Forced', forced: true,
                   excluded: ['mysql/0'], epochs: member_state(1)['epoch_history'] }
-    fence_for = ->(seconds) { [1, 2].each { |i| expect(http(i, '/v1/fence', method: 'POST', body: fence.merge(lease_secs: seconds)).first).to eq(200) } }
+    fence_for = lambda do |seconds|
+      [1, 2].each do |i|
+        expect(http(i, '/v1/fence', method: 'POST', body: fence.merge(lease_secs: seconds)).first).to eq(200)
+      end
+    end
     fence_for.call(300)
-    expect(http(2, '/v1/bootstrap-intent', method: 'POST', body: { operation_id: operation_id, intent: intent })).to match([200, a_string_including('recorded')])
-    expect(http(1, '/v1/start', method: 'POST', body: { operation_id: operation_id, mode: 'bootstrap', bootstrap: bootstrap }).first).to eq(202)
+    expect(http(2, '/v1/bootstrap-intent', method: 'POST', body: { operation_id: operation_id, intent: intent }))
+      .to match([200, a_string_including('recorded')])
+    expect(http(1, '/v1/start', method: 'POST',
+                body: { operation_id: operation_id, mode: 'bootstrap', bootstrap: bootstrap }).first).to eq(202)
     wait('mysql/1 to be primary, alone') { synced?(1) }
     write(1, "by mysql/1 alone #{SecureRandom.hex(4)}")
     # Let the fence expire only after all earlier polls of mysql/2 have completed.
@@ -318,7 +350,11 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     [1, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; DROP TABLE ledger.vote') }
     Process.kill('STOP', *lab.vm(0).processes('galera-start').map(&:to_i))
     lab.sql(0, 'INSERT INTO ledger.vote VALUES (1)')
-    wait('the vote') { log(0, 'mariadb/mariadb.err.log').match?(/inconsistent with group\. Leaving|Inconsistent by consensus|Inconsistency detected/) }
+    wait('the vote') do
+      log(0, 'mariadb/mariadb.err.log').match?(
+        /inconsistent with group\. Leaving|Inconsistent by consensus|Inconsistency detected/
+      )
+    end
     lab.power_off(0)
     lab.power_on(0)
     # A client could have forged the vote in the error log. The zeroed grastate.dat is enough to quarantine the data.
@@ -337,12 +373,16 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_on(*lab.members)
     start_all
     wait_healthy
-    30.times { |n| lab.sql(n % 3, "INSERT INTO ledger.entries VALUES ('forgotten by every disk #{n} #{SecureRandom.hex(4)}')") }
+    30.times do |n|
+      lab.sql(n % 3, "INSERT INTO ledger.entries VALUES ('forgotten by every disk #{n} #{SecureRandom.hex(4)}')")
+    end
     wait_positions_persisted
     lab.power_off(*lab.members)
     each_data_directory do |data|
       # Overwrite in place, so that the files keep their inodes.
-      (Dir.glob('**/*', base: data) - Dir.glob('**/*', base: "#{data}.before")).each { |newer| FileUtils.rm_rf("#{data}/#{newer}") }
+      (Dir.glob('**/*', base: data) - Dir.glob('**/*', base: "#{data}.before")).each do |newer|
+        FileUtils.rm_rf("#{data}/#{newer}")
+      end
       Lab.run!('cp', '-a', "#{data}.before/.", data)
       FileUtils.rm_rf("#{data}.before")
     end
@@ -356,10 +396,12 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     expect_nothing_lost
   end
 
-  # Each NEXTVAL consumes a seqno without advancing the position that InnoDB stores, so on disk it looks like a lost commit.
+  # Each NEXTVAL consumes a seqno without advancing the position that InnoDB stores, so on disk it looks like a lost
+  # commit.
   it 'waits for the operator after a power loss that follows NEXTVAL calls, and names them as a possible cause' do
     write(0, 'before the sequence')
-    drawn = rows(0, "CREATE SEQUENCE ledger.s INCREMENT BY 0 NOCACHE; #{'SELECT NEXTVAL(ledger.s);' * 20}").flatten.last.to_i
+    drawn = rows(0, "CREATE SEQUENCE ledger.s INCREMENT BY 0 NOCACHE; #{'SELECT NEXTVAL(ledger.s);' * 20}")
+      .flatten.last.to_i
     wait_positions_persisted
     wait_sst_flushed
     lab.power_off(*lab.members)

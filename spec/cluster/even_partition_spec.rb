@@ -35,11 +35,13 @@ require_relative 'support/cluster_helpers'
       write(0, 'before the partition')
       left.product(right).each { |a, b| lab.cut_link(a, b) }
       wait('all members to be non-Primary') { lab.members.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
-      expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('without quorum')").err).to include('WSREP has not yet prepared node for application use')
+      expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('without quorum')").err)
+        .to include('WSREP has not yet prepared node for application use')
       wait_detail('mysql/0', %r{no quorum.*MembersUnreachable: .*mysql/#{right.last}})
       expect_no_action
       logs = log(0) + log(0, 'galera-agent/galera-agent.log')
-      expect(logs).to match(%r{ ERROR quorum\.lost .*unreachable=.*mysql/#{right.last}}).and match(/ ERROR diagnosis\.changed .*code=MembersUnreachable .*is running without quorum/)
+      expect(logs).to match(%r{ ERROR quorum\.lost .*unreachable=.*mysql/#{right.last}})
+        .and match(/ ERROR diagnosis\.changed .*code=MembersUnreachable .*is running without quorum/)
       expect(logs).not_to include('--accept-missing')
       lab.heal
       wait_healthy
@@ -55,7 +57,8 @@ require_relative 'support/cluster_helpers'
       wait('the survivors to lose quorum') { left.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
       before = left.map { |i| lab.mariadbd(i) }
       sleep 25
-      expect(left.map { |i| [lab.mariadbd(i), wsrep(i, 'cluster_status')] }).to eq(before.map { |pid| [pid, 'non-Primary'] })
+      expect(left.map { |i| [lab.mariadbd(i), wsrep(i, 'cluster_status')] })
+        .to eq(before.map { |pid| [pid, 'non-Primary'] })
       lab.power_on(*right)
       wait_healthy
       expect_nothing_lost

@@ -8,12 +8,16 @@ RSpec.describe 'the eviction of a crashed server', type: :cluster do
   before { write(0, SecureRandom.hex(4)).then { expect_nothing_lost } }
   after do |example|
     next if example.exception
+
     reset_cluster
     wait('empty evict lists') { lab.members.all? { |i| wsrep(i, 'evs_evict_list').to_s.empty? } }
     expect_nothing_lost
   end
 
-  def set_options(members, *options) = members.product(options).each { |i, option| rows(i, "SET GLOBAL wsrep_provider_options = '#{option}'") }
+  def set_options(members, *options)
+    members.product(options).each { |i, option| rows(i, "SET GLOBAL wsrep_provider_options = '#{option}'") }
+  end
+
   def last_eviction(instance) = log(instance).lines.grep(/ eviction\./).last
 
   def crash(*members)
@@ -27,11 +31,14 @@ RSpec.describe 'the eviction of a crashed server', type: :cluster do
     crash(2)
     expect(last_eviction(2)).to include('eviction.requested')
     write(0, 'without mysql/2')
-    wait('both agents to clear their list') { [0, 1].all? { |i| log(i, 'galera-agent/galera-agent.log').include?('eviction.cleared') } }
+    wait('both agents to clear their list') do
+      [0, 1].all? { |i| log(i, 'galera-agent/galera-agent.log').include?('eviction.cleared') }
+    end
     expect_nothing_lost([0, 1])
     wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     crash(0, 1)
-    expect(start_modes_during([0, 1]) { start_all([0, 1]).then { wait_healthy_among([0, 1]) } }).to eq(%w[PcRecovery PcRecovery])
+    expect(start_modes_during([0, 1]) { start_all([0, 1]).then { wait_healthy_among([0, 1]) } })
+      .to eq(%w[PcRecovery PcRecovery])
   end
 
   it 'does not give quorum to the survivor of two crashes' do

@@ -7,13 +7,19 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   include BackupHelpers
   # A mariadbd that waits for disk space does not exit after SIGTERM. The short drain timeout has it killed sooner.
   # The gcache holds all that the examples write, because a disk has no room for an overflow page of 128 MiB.
-  properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20, 'stall_timeout_overrides.drain' => '20s',
-                 'drain.grace' => '1s', 'stalled_member_timeout' => 'never', 'gcache_size' => '32M', 'stall_timeout_overrides.join' => "#{30 * Lab::TIMEOUT_FACTOR}s",
+  properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20,
+                 'stall_timeout_overrides.drain' => '20s',
+                 'drain.grace' => '1s', 'stalled_member_timeout' => 'never', 'gcache_size' => '32M',
+                 'stall_timeout_overrides.join' => "#{30 * Lab::TIMEOUT_FACTOR}s",
                  'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'app' } } }
   ClusterSpec.with_lab(self, 'exhaust', ops: BackupHelpers::OPS_WITH_PROXY, disk: 299,
-                                        properties: properties.transform_keys { |name| "mariadb.#{name}" }.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
+                                        properties: properties.transform_keys { |name| "mariadb.#{name}" }
+                                          .merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
 
-  def binlog_mib(instance) = Dir[lab.vm(instance).path(data_path(instance, 'mysql-bin.0*'))].sum { |file| File.size?(file).to_i } >> 20
+  def binlog_mib(instance)
+    Dir[lab.vm(instance).path(data_path(instance, 'mysql-bin.0*'))].sum { |file| File.size?(file).to_i } >> 20
+  end
+
   def status_text = ctl(0, 'status').out.split.join(' ')
 
   # Each statement adds about twice `bytes` to the binary logs, and nothing to the table.
@@ -21,30 +27,41 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
 
   before do
     write(0, "before the example #{SecureRandom.hex(4)}")
-    rows(0, "CREATE TABLE IF NOT EXISTS ledger.filler (id INT PRIMARY KEY, content LONGBLOB) IGNORE SELECT 1 AS id, '' AS content")
+    rows(0,
+         'CREATE TABLE IF NOT EXISTS ledger.filler (id INT PRIMARY KEY, content LONGBLOB) IGNORE SELECT 1 AS id, ' \
+         "'' AS content")
     # Start well below the size limit, or the supervisor would free space in the examples that fill the disks.
     lab.members.each { |i| rows(i, 'PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY') }
   end
 
-  # Leaves each member the given KiB, and commits on mysql/0 until writes hang. Adds the acknowledged writes to the ledger.
+  # Leaves each member the given KiB, and commits on mysql/0 until writes hang. Adds the acknowledged writes to the
+  # ledger.
   def fill_disks_with_binlogs(free_kib)
     %w[filler second-filler].each do |file|
       lab.members.zip(free_kib) do |i, kib|
-        expect(lab.exec(i, 'sh', '-c', "sync -f /var/vcap/store; fallocate -l $(($(df -k --output=avail /var/vcap/store | tail -1) - #{kib}))K /var/vcap/store/#{file}")).to be_ok
+        expect(lab.exec(i, 'sh', '-c',
+                        'sync -f /var/vcap/store; fallocate -l $(($(df -k --output=avail /var/vcap/store | tail -1) ' \
+                        "- #{kib}))K /var/vcap/store/#{file}")).to be_ok
       end
       wait('the reserves to be released') { lab.members.all? { |i| log(i).include?('disk_reserve.released') } }
     end
     notes = Array.new(200) { |n| "filling #{SecureRandom.hex(4)} #{n}" }
-    script = notes.map { |note| "BEGIN; #{rewrite_row(15_000)}; INSERT INTO ledger.entries VALUES ('#{note}'); COMMIT; SELECT '#{note}';\n" }
+    script = notes.map do |note|
+      "BEGIN; #{rewrite_row(15_000)}; INSERT INTO ledger.entries VALUES ('#{note}'); COMMIT; SELECT '#{note}';\n"
+    end
     writer = Thread.new { lab.exec(0, *Lab::SOCKET_CLIENT, '--unbuffered', stdin: script.join, limit: 600) }
-    wait('all members to wait for disk space') { lab.members.all? { |i| monitoring(i).dig('host', 'datadir_write_error') } }
+    wait('all members to wait for disk space') do
+      lab.members.all? { |i| monitoring(i).dig('host', 'datadir_write_error') }
+    end
     lab.exec(0, 'pkill', '-x', 'mariadb')
     ledger.concat(writer.value.out.lines(chomp: true))
   end
 
   it 'purges the oldest binary logs beyond the size limit' do
     rows(0, Array.new(21) { rewrite_row(500_000) }.join(';'))
-    wait('every member to purge binary logs') { lab.members.all? { |i| binlog_mib(i).between?(9, 13) && log(i).include?('binlog.purged') } }
+    wait('every member to purge binary logs') do
+      lab.members.all? { |i| binlog_mib(i).between?(9, 13) && log(i).include?('binlog.purged') }
+    end
   end
 
   it 'gets a deploy with larger disks through while all disks are full and their reserves are used up' do
@@ -53,7 +70,8 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     fill_disks_with_binlogs([500, 300, 300])
     expect(wsrep(0, 'last_committed').to_i).to be > wsrep(2, 'last_committed').to_i
     lab.deploy(disk: 600)
-    expect(log(0, 'mariadb/post-start.stdout.log')).to include('members whose persistent disk is full (mysql/1, mysql/2)')
+    expect(log(0, 'mariadb/post-start.stdout.log'))
+      .to include('members whose persistent disk is full (mysql/1, mysql/2)')
     wait_healthy
     write(2, 'on the larger disks')
     expect_nothing_lost
@@ -76,7 +94,9 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
         end
       end
     end
-    wait('all connections to be taken') { lab.members.all? { |i| observation(i).dig('sql', 'type') == 'too_many_connections' } }
+    wait('all connections to be taken') do
+      lab.members.all? { |i| observation(i).dig('sql', 'type') == 'too_many_connections' }
+    end
     yield
   ensure
     stopping = true
@@ -85,13 +105,16 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   end
 
   it 'lets operators, a backup and a deploy connect while clients take every connection' do
-    runbook_client = File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/clients-cannot-connect.md'))[/^ +(runuser .*mysqld\.admin\.cnf)$/, 1].split
+    runbook_client = File.read(File.join(
+                                 RELEASE_DIR, 'src/guide/troubleshooting/clients-cannot-connect.md'
+                               ))[/^ +(runuser .*mysqld\.admin\.cnf)$/, 1].split
     query = "DO SLEEP(1); SELECT @@port; SHOW GLOBAL STATUS LIKE 'Threads_connected'"
     earlier_lines = lab.members.flat_map { |i| log(i).lines }
     with_leaking_clients do
       operators = Array.new(3) { Thread.new { lab.exec(0, *runbook_client, '-Ne', query) } }
       # MariaDB also counts a connection while it refuses that connection.
-      expect(operators.map { |operator| operator.value.out.split }).to all(match(['3306', 'Threads_connected', /\A2[0-2]\z/]))
+      expect(operators.map { |operator| operator.value.out.split })
+        .to all(match(['3306', 'Threads_connected', /\A2[0-2]\z/]))
       expect(status_text).to include('TooManyConnections')
       take_backup(2)
       lab.exec(1, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}")

@@ -20,7 +20,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
   # - `step`: what the first step of that status must say. Its command runs on the VM `step_on`. It must either print
   #   `shows` or, with `cures`, make the cluster healthy although the fault is not removed.
   # - `read_only`: whether clients may get error 1290.
-  def self.cell(name, outcome:, cause:, seen_from: :observer, step: nil, step_on: :writer, shows: //, cures: false, read_only: false, &fault)
+  def self.cell(name, outcome:, cause:, seen_from: :observer, step: nil, step_on: :writer, shows: //, cures: false,
+                read_only: false, &fault)
     it name, caller: caller do
       begin_cell
       while_in_place = lambda do
@@ -34,6 +35,7 @@ RSpec.describe 'the fault matrix', type: :cluster do
       end
       instance_exec(while_in_place, &fault)
       raise 'the fault did not call its argument' unless @fault_at
+
       end_cell(may_be_read_only: read_only)
     end
   end
@@ -58,10 +60,13 @@ RSpec.describe 'the fault matrix', type: :cluster do
   # For a step whose command needs a real director, or is meant for another situation.
   def nowhere = nil
 
-  # Rewrites a row of 1 MB until the cluster refuses, or `times` times. Each time adds 2 MB to the binary logs and the gcache.
+  # Rewrites a row of 1 MB until the cluster refuses, or `times` times. Each time adds 2 MB to the binary logs and the
+  # gcache.
   def rewrite_wide_row(times)
     session = connect('proxy/0')
-    session.query("CREATE TABLE IF NOT EXISTS ledger.wide (id INT PRIMARY KEY, v LONGBLOB) IGNORE SELECT 1 AS id, '' AS v")
+    session.query(
+      "CREATE TABLE IF NOT EXISTS ledger.wide (id INT PRIMARY KEY, v LONGBLOB) IGNORE SELECT 1 AS id, '' AS v"
+    )
     times.times { |n| session.query("UPDATE ledger.wide SET v = REPEAT('#{n % 10}', 1000000)") && sleep(0.2) }
   rescue Lab::Connection::Lost
     nil
@@ -71,7 +76,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
   describe 'the persistent disk' do
     cell 'other files fill the disk of the writer', outcome: :failover, cause: /disk is full: .*other files/,
-                                                    step: /remove large files/, shows: /filler/, read_only: true do |checks|
+                                                    step: /remove large files/, shows: /filler/,
+         read_only: true do |checks|
       faults.little_space([writer], free_mib: 20, file: '/var/vcap/store/filler', &checks)
     end
 
@@ -80,20 +86,24 @@ RSpec.describe 'the fault matrix', type: :cluster do
       faults.little_space(members, free_mib: 20, &checks)
     end
 
-    cell 'binary logs fill the disk of a standby', outcome: :same_writer, cause: /disk is full: .*binary logs.*has left/,
+    cell 'binary logs fill the disk of a standby', outcome: :same_writer,
+         cause: /disk is full: .*binary logs.*has left/,
                                                    step: /PURGE BINARY LOGS/, step_on: :standby, cures: true do |checks|
       rewrite_wide_row(45)
       faults.little_space([standby], free_mib: 20, &checks)
     end
 
     cell 'binary logs fill all disks', outcome: :outage, cause: /WritesStalled.*binary logs/,
-                                       step: /PURGE BINARY LOGS/, step_on: :members, cures: true, read_only: true do |checks|
+                                       step: /PURGE BINARY LOGS/, step_on: :members, cures: true,
+         read_only: true do |checks|
       rewrite_wide_row(45)
       faults.little_space(members, free_mib: 20, &checks)
     end
 
-    cell 'writes outrun the gcache on disks without room for a page of 128 MiB', outcome: :outage, cause: /WritesStalled.*disk is full/,
-                                                                                 step: /PURGE BINARY LOGS/, read_only: true do |checks|
+    cell 'writes outrun the gcache on disks without room for a page of 128 MiB', outcome: :outage,
+         cause: /WritesStalled.*disk is full/,
+                                                                                 step: /PURGE BINARY LOGS/,
+         read_only: true do |checks|
       faults.little_space(members, free_mib: 110) do
         expect { rewrite_wide_row(100) }.not_to(change { crashes })
         checks.call
@@ -101,12 +111,17 @@ RSpec.describe 'the fault matrix', type: :cluster do
     end
 
     cell 'temporary tables fill the disk of the writer', outcome: :failover, cause: /disk is full: .*temporary tables/,
-                                                         step: /restarts automatically/, step_on: :nowhere, read_only: true do |checks|
+                                                         step: /restarts automatically/, step_on: :nowhere,
+         read_only: true do |checks|
       faults.little_space([writer], free_mib: 200) do
-        report = connect('proxy/0').tap { |it| it.query('CREATE TEMPORARY TABLE ledger.report (id SERIAL PRIMARY KEY, v LONGBLOB)') }
+        report = connect('proxy/0').tap do |it|
+          it.query('CREATE TEMPORARY TABLE ledger.report (id SERIAL PRIMARY KEY, v LONGBLOB)')
+        end
         # The default step of 64 MiB can exceed what is left of this small disk, which only fails the statement.
         rows(writer, 'SET GLOBAL innodb_autoextend_increment = 8')
-        report.query("INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8") && sleep(0.3) until disk_full?(writer)
+        until disk_full?(writer)
+          report.query("INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8") && sleep(0.3)
+        end
         report.close
         checks.call
         wait('the member to restart and return', 180) { ctl(observer, 'status').ok? }
@@ -120,12 +135,14 @@ RSpec.describe 'the fault matrix', type: :cluster do
       faults.no_inodes(writer, &checks)
     end
 
-    cell 'the disk of the writer hangs', outcome: :failover, cause: /has been hanging/, step: /repair the storage/ do |checks|
+    cell 'the disk of the writer hangs', outcome: :failover, cause: /has been hanging/,
+         step: /repair the storage/ do |checks|
       Lab::Stalls.new(lab).hung_disk(writer, &checks)
     end
 
     # Covers: S19
-    cell 'the disk of a standby hangs', outcome: :service, cause: /has been hanging.*has left/, step: /repair the storage/, step_on: :standby do |checks|
+    cell 'the disk of a standby hangs', outcome: :service, cause: /has been hanging.*has left/,
+         step: /repair the storage/, step_on: :standby do |checks|
       expect { Lab::Stalls.new(lab).hung_disk(standby, &checks) }.not_to(change { lab.mariadbd(standby) })
     end
   end
@@ -133,11 +150,13 @@ RSpec.describe 'the fault matrix', type: :cluster do
   describe 'the ephemeral disk' do
     full = { cause: %r{mariadb/tmp: a test write failed: No space left}, step: /free space/ }
 
-    cell 'the temporary directory of the writer is full', outcome: :failover, shows: %r{100% /var/vcap/data/mariadb/tmp}, **full do |checks|
+    cell 'the temporary directory of the writer is full', outcome: :failover,
+         shows: %r{100% /var/vcap/data/mariadb/tmp}, **full do |checks|
       faults.full_tmp_dir([writer], &checks)
     end
 
-    cell 'the temporary directory of the writer has no inodes', outcome: :failover, shows: %r{100% /var/vcap/data/mariadb/tmp}, **full do |checks|
+    cell 'the temporary directory of the writer has no inodes', outcome: :failover,
+         shows: %r{100% /var/vcap/data/mariadb/tmp}, **full do |checks|
       faults.tmp_dir_without_inodes([writer], &checks)
     end
 
@@ -145,7 +164,9 @@ RSpec.describe 'the fault matrix', type: :cluster do
     cell 'all temporary directories are full', outcome: :outage, **full do |checks|
       faults.full_tmp_dir(members) do
         checks.call
-        wait('every member to pass its health check as the last resort') { members.all? { |member| http(member, '/', auth: false) == [200, 'disk-fault'] } }
+        wait('every member to pass its health check as the last resort') do
+          members.all? { |member| http(member, '/', auth: false) == [200, 'disk-fault'] }
+        end
         expect(proxies.map { |proxy| served_by(proxy) }).to all(eq(writer))
       end
     end
@@ -158,14 +179,16 @@ RSpec.describe 'the fault matrix', type: :cluster do
       end
     end
 
-    cell 'logs fill the ephemeral disk of the writer', outcome: :failover, shows: %r{100% /var/vcap/sys/log}, **full do |checks|
+    cell 'logs fill the ephemeral disk of the writer', outcome: :failover, shows: %r{100% /var/vcap/sys/log},
+         **full do |checks|
       faults.small_ephemeral_disk(writer) do
         wait('the role to return') { ctl(observer, 'switchover', writer).ok? }
         faults.full_tmpfs(writer, Lab::ResourceFaults::LOG_DIR, &checks)
       end
     end
 
-    cell 'the run directory of the next writer is full, and the writer crashes', outcome: :failover, cause: nil do |checks|
+    cell 'the run directory of the next writer is full, and the writer crashes', outcome: :failover,
+         cause: nil do |checks|
       faults.full_tmpfs(observer, Lab::ResourceFaults::RUN_DIR) do
         lab.kill(writer)
         checks.call
@@ -175,7 +198,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
   describe 'file descriptors and memory' do
     cell 'the server of the writer has no file descriptors', outcome: :failover, cause: /logins have been hanging/,
-                                                             step: /mariadb.err.log/, shows: /Too many open files/ do |checks|
+                                                             step: /mariadb.err.log/,
+         shows: /Too many open files/ do |checks|
       faults.no_file_descriptors(writer, 'mariadbd', &checks)
     end
 
@@ -205,8 +229,10 @@ RSpec.describe 'the fault matrix', type: :cluster do
       end
     end
 
-    cell 'the writer accepts no new connections, and a standby is stopped', outcome: :outage, cause: /stays in the cluster because .*quorum/,
-                                                                            seen_from: :writer, step: /firewall/ do |checks|
+    cell 'the writer accepts no new connections, and a standby is stopped', outcome: :outage,
+         cause: /stays in the cluster because .*quorum/,
+                                                                            seen_from: :writer,
+         step: /firewall/ do |checks|
       lab.stop(standby)
       faults.no_new_connections(writer) do
         lab.exec(observer, 'ss', '--kill', "dst #{lab.address(writer)}:9200")
@@ -219,7 +245,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
     # Covers: S9
     cell 'clients take all connections of the writer', outcome: :outage, cause: /too many connections/,
-                                                       step: /stop the client/, shows: /## TooManyConnections/ do |checks|
+                                                       step: /stop the client/,
+         shows: /## TooManyConnections/ do |checks|
       leak = Thread.new { loop { connect(writer) rescue sleep(0.02) } }
       checks.call
       expect(writer_status(writer)['phase']).to eq('open')
@@ -228,16 +255,20 @@ RSpec.describe 'the fault matrix', type: :cluster do
       @sessions.each(&:close)
     end
 
-    cell('port 3306 of the writer is blocked', outcome: :failover, **unreached) { |checks| faults.blocked_port(writer, 3306, &checks) }
+    cell('port 3306 of the writer is blocked', outcome: :failover, **unreached) do |checks|
+      faults.blocked_port(writer, 3306, &checks)
+    end
 
-    cell 'port 9200 of the writer is blocked', outcome: :failover, cause: /agent is not responding/, step: /port 9200/, step_on: :nowhere, read_only: true do |checks|
+    cell 'port 9200 of the writer is blocked', outcome: :failover, cause: /agent is not responding/, step: /port 9200/,
+         step_on: :nowhere, read_only: true do |checks|
       lab.close_port(writer, 9200)
       checks.call
     ensure
       lab.heal
     end
 
-    cell 'port 4567 of the writer is blocked', outcome: :failover, cause: /partitioned from the primary/, step: /port 4567/ do |checks|
+    cell 'port 4567 of the writer is blocked', outcome: :failover, cause: /partitioned from the primary/,
+         step: /port 4567/ do |checks|
       faults.blocked_port(writer, 4567, &checks)
     end
 
@@ -250,14 +281,16 @@ RSpec.describe 'the fault matrix', type: :cluster do
       run_first_step(matching: /monit restart mariadb/, on: standby)
     end
 
-    cell 'port 4444 of a member that needs an SST is blocked', outcome: :same_writer, cause: /port 4444 timed out/, step: /find the cause/, step_on: :observer do |checks|
+    cell 'port 4444 of a member that needs an SST is blocked', outcome: :same_writer, cause: /port 4444 timed out/,
+         step: /find the cause/, step_on: :observer do |checks|
       faults.blocked_port(standby, 4444) do
         lab.recreate(standby, drain: true, lose_disk: true, await: false)
         checks.call
       end
     end
 
-    cell 'the link of a standby flaps', outcome: :same_writer, cause: /link keeps failing/, step: /repair the network/ do |checks|
+    cell 'the link of a standby flaps', outcome: :same_writer, cause: /link keeps failing/,
+         step: /repair the network/ do |checks|
       faults.flapping_link(standby) do
         checks.call
         expect { sleep 20 }.not_to(change { wsrep(writer, 'cluster_conf_id') })
@@ -267,7 +300,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
       wait_service
     end
 
-    cell 'DNS is down, and the writer crashes', outcome: :failover, cause: /DNS does not resolve/, step: /bosh-dns/, step_on: :nowhere do |checks|
+    cell 'DNS is down, and the writer crashes', outcome: :failover, cause: /DNS does not resolve/, step: /bosh-dns/,
+         step_on: :nowhere do |checks|
       faults.no_dns do
         lab.kill(writer)
         checks.call
@@ -290,7 +324,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
   describe "the release's processes" do
     # Covers: S9, H6
-    cell 'the server of the writer hangs', outcome: :failover, cause: /queries time out/, step: /mariadb.err.log/ do |checks|
+    cell 'the server of the writer hangs', outcome: :failover, cause: /queries time out/,
+         step: /mariadb.err.log/ do |checks|
       expect { faults.hung_process(writer, 'mariadbd', &checks) }.not_to(change { lab.mariadbd(writer) })
     end
 
@@ -301,11 +336,13 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
     # Covers: H17
     cell 'the agent of the writer hangs during a handover', outcome: :service, cause: nil do |checks|
-      server, blocker = lab.mariadbd(writer), connect(writer).tap { |it| it.query('BEGIN', "INSERT INTO ledger.entries VALUES ('open')") }
+      server, blocker = lab.mariadbd(writer),
+                        connect(writer).tap { |it| it.query('BEGIN', "INSERT INTO ledger.entries VALUES ('open')") }
       switchover = Thread.new { ctl(observer, 'switchover', '--wait', '1s', limit: 200) }
       wait_on_agent(writer) { |status| status['phase'] == 'closing' }
       faults.hung_process(writer, 'galera-agent', &checks)
-      expect([log(writer, Lab::LogTail::AGENT).lines.grep(/watchdog\.killed/).size, lab.mariadbd(writer)]).to match([be_positive, server])
+      expect([log(writer, Lab::LogTail::AGENT).lines.grep(/watchdog\.killed/).size, lab.mariadbd(writer)])
+        .to match([be_positive, server])
     ensure
       blocker&.close
       switchover&.join
@@ -313,7 +350,8 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
     def wait_on_agent(member) = Lab.wait('the handover', 60, pause: 0) { yield writer_status(member) }
 
-    cell 'all agents are stopped, and the proxies reload', outcome: :service, cause: /no agent is running/, step: /bosh instances/, step_on: :nowhere do |checks|
+    cell 'all agents are stopped, and the proxies reload', outcome: :service, cause: /no agent is running/,
+         step: /bosh instances/, step_on: :nowhere do |checks|
       faults.stopped_service(members, 'galera-agent') do
         proxies.each { |proxy| expect(lab.exec(proxy, '/var/vcap/jobs/proxy/bin/reload')).to be_ok }
         checks.call
@@ -321,14 +359,17 @@ RSpec.describe 'the fault matrix', type: :cluster do
       end
     end
 
-    cell 'the supervisor of the writer hangs', outcome: :same_writer, cause: /supervisor does not respond.*`pkill -KILL -x galera-start`/ do |checks|
+    cell 'the supervisor of the writer hangs', outcome: :same_writer,
+         cause: /supervisor does not respond.*`pkill -KILL -x galera-start`/ do |checks|
       faults.hung_process(writer, 'galera-start') do
         checks.call
-        expect { lab.exec(writer, 'pkill', '-KILL', '-x', 'galera-start') && wait_phase(writer, 'serving') }.not_to(change { lab.mariadbd(writer) })
+        expect { lab.exec(writer, 'pkill', '-KILL', '-x', 'galera-start') && wait_phase(writer, 'serving') }
+          .not_to(change { lab.mariadbd(writer) })
       end
     end
 
-    cell 'the writer loses quorum while its agent is stopped and member.yml is unreadable', outcome: :failover, cause: nil do |checks|
+    cell 'the writer loses quorum while its agent is stopped and member.yml is unreadable', outcome: :failover,
+         cause: nil do |checks|
       server, file = lab.mariadbd(writer), '/var/vcap/jobs/mariadb/config/member.yml'
       faults.stopped_service([writer], 'galera-agent') do
         lab.exec(writer, 'mv', file, "#{file}.moved")
@@ -340,10 +381,13 @@ RSpec.describe 'the fault matrix', type: :cluster do
     end
 
     # Covers: H17
-    cell 'galera-proxy hangs on both proxies, and the writer crashes', outcome: :failover, cause: nil, read_only: true do |checks|
+    cell 'galera-proxy hangs on both proxies, and the writer crashes', outcome: :failover, cause: nil,
+         read_only: true do |checks|
       haproxies = -> { proxies.map { |proxy| lab.vm(proxy).processes('haproxy') } }
       expect do
-        faults.hung_process('proxy/0', 'galera-proxy') { faults.hung_process('proxy/1', 'galera-proxy') { lab.kill(writer) && checks.call } }
+        faults.hung_process('proxy/0', 'galera-proxy') do
+          faults.hung_process('proxy/1', 'galera-proxy') { lab.kill(writer) && checks.call }
+        end
       end.not_to(change(&haproxies))
     end
 
@@ -357,13 +401,18 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
   describe 'certificates' do
     # The clients verify the server, so they have no service until they have the new CA.
-    cell 'all certificates have expired', outcome: :outage, cause: /certificates have expired/, step: /runbook/, shows: /## Replace expired certificates/ do |checks|
+    cell 'all certificates have expired', outcome: :outage, cause: /certificates have expired/, step: /runbook/,
+         shows: /## Replace expired certificates/ do |checks|
       faults.expire_certificates
       checks.call
-      expect(GuidePage.new('how-to/secure/rotate-certificates.md').blocks('Replace expired certificates').map(&:code)).to eq(["bosh stop --skip-drain\n", "bosh start\n"])
+      expect(GuidePage.new('how-to/secure/rotate-certificates.md').blocks('Replace expired certificates').map(&:code))
+        .to eq(["bosh stop --skip-drain\n", "bosh start\n"])
       lab.stop(skip_drain: true)
       variables = File.join(lab.dir, 'variables.yml')
-      File.write(variables, YAML.dump(YAML.load_file(variables).except(*ClusterSpec.certificate_variables.map { |it| it['name'] })))
+      File.write(
+        variables,
+        YAML.dump(YAML.load_file(variables).except(*ClusterSpec.certificate_variables.map { |it| it['name'] }))
+      )
       lab.deploy
       lab.start
     end

@@ -4,8 +4,8 @@ require_relative 'support/cluster_helpers'
 require_relative '../../ci/chaos.d/faults'
 require_relative '../../ci/chaos.d/operator'
 
-# Every refusal prints a command that works in that state. A simulated operator runs exactly what is printed; the cluster must
-# recover, and may lose only the data that the command named.
+# Every refusal prints a command that works in that state. A simulated operator runs exactly what is printed; the
+# cluster must recover, and may lose only the data that the command named.
 RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
   ClusterSpec.with_lab(self, 'forced', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
@@ -13,24 +13,33 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
 
   after do |example|
     next if example.exception
-    lab.members.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.abandoned-* /var/vcap/store/mariadb/data.quarantined-*') if lab.vm(i).up? }
+
+    lab.members.each do |i|
+      if lab.vm(i).up?
+        lab.exec(i, 'sh', '-c',
+                 'rm -rf /var/vcap/store/mariadb/data.abandoned-* /var/vcap/store/mariadb/data.quarantined-*')
+      end
+    end
     reset_cluster
   end
 
-  # Follows the printed advice until the given members are Synced. Expects a supervisor's status to match `expected_detail` on the
-  # way and, with `needs_operator`, at least one command to have been run.
+  # Follows the printed advice until the given members are Synced. Expects a supervisor's status to match
+  # `expected_detail` on the way and, with `needs_operator`, at least one command to have been run.
   def follow_advice(expected_detail, until_healthy: lab.members, limit: 600, needs_operator: true)
     transcript, operator = [], Chaos::Operator.new(lab, ->(text) { transcript << text }, confirmations: 2, interval: 1)
     details = []
     wait("#{until_healthy.join(', ')} to be Synced after following the advice", limit) do
       details |= [lab.members.filter_map { |i| supervisor(i)&.fetch('detail', nil) if lab.vm(i).up? }.join(' | ')]
       next true if until_healthy.all? { |i| synced?(i) && wsrep(i, 'cluster_size') == until_healthy.size.to_s }
+
       operator.step
       false
     end
     expect(details).to include(expected_detail), details.last(5).join("\n")
     expect(operator.refusals).to eq([])
-    expect(operator.actions.any?).to be(true), "the operator ran no command: #{details.last(3).join("\n")}" if needs_operator
+    if needs_operator
+      expect(operator.actions.any?).to be(true), "the operator ran no command: #{details.last(3).join("\n")}"
+    end
     operator
   rescue Lab::Error => e
     raise "#{e.message}\n#{transcript.join("\n")}\n#{details.last(3).join("\n")}"
@@ -47,7 +56,8 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.power_off(2)
     start_all([0, 1])
-    expect(follow_advice(/MembersUnreachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).excluded).to eq(['mysql/2'])
+    expect(follow_advice(/MembersUnreachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).excluded)
+      .to eq(['mysql/2'])
     lab.power_on(2)
     lab.start(2, await: false)
     follow_advice(/./, needs_operator: false)
@@ -66,7 +76,9 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     begin
       # The mount is busy while the agent's disk probe has its test file open.
-      wait('the disk to be remounted read-only') { lab.exec(2, 'mount', '-o', 'remount,bind,ro', '/var/vcap/store').ok? }
+      wait('the disk to be remounted read-only') do
+        lab.exec(2, 'mount', '-o', 'remount,bind,ro', '/var/vcap/store').ok?
+      end
       start_all
       follow_advice(/unknown position: mysql\/2 \(.*Read-only file system/, until_healthy: %w[mysql/0 mysql/1])
     ensure
@@ -90,7 +102,9 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     write(2, "furthest #{SecureRandom.hex(4)}")
     crash_all
     remove_saved_views
-    lab.exec(2, 'sed', '-i', '-E', 's/^uuid:.*/uuid:    00000000-0000-0000-0000-000000000000/; s/^seqno:.*/seqno:   -1/', data_path(2, 'grastate.dat'))
+    lab.exec(2, 'sed', '-i', '-E',
+             's/^uuid:.*/uuid:    00000000-0000-0000-0000-000000000000/; s/^seqno:.*/seqno:   -1/',
+             data_path(2, 'grastate.dat'))
     start_all
     follow_advice(/cannot be bootstrapped automatically|crashed|DDL/)
     expect_nothing_lost
@@ -98,7 +112,8 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
 
   it 'recovers when one member has the disk of another cluster' do
     outage
-    lab.exec(2, 'sed', '-i', '-E', "s/^uuid:.*/uuid:    #{SecureRandom.uuid}/; s/^seqno:.*/seqno:   7/", data_path(2, 'grastate.dat'))
+    lab.exec(2, 'sed', '-i', '-E', "s/^uuid:.*/uuid:    #{SecureRandom.uuid}/; s/^seqno:.*/seqno:   7/",
+             data_path(2, 'grastate.dat'))
     lab.exec(2, 'sh', '-c', "rm -f /var/vcap/store/mariadb/galera/member-state.json* #{data_path(2, 'galera.cache')}")
     start_all
     follow_advice(/these are different databases|JoinRefused: this member's state UUID|not known|unknown position/)
@@ -110,7 +125,9 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     lab.exec(0, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data_path(0, 'grastate.dat'))
     lab.members.each { |i| lab.start(i, await: false) }
     follow_advice(/./, needs_operator: false)
-    wait('mysql/0 to finish its post-sync steps') { supervisor(0)&.values_at('phase', 'pending_post_sync') == ['serving', nil] }
+    wait('mysql/0 to finish its post-sync steps') do
+      supervisor(0)&.values_at('phase', 'pending_post_sync') == ['serving', nil]
+    end
     expect(epoch_history(0).last).to eq(%w[mysql/2 LastToLeave]).or eq(%w[mysql/2 EveryMemberSeen])
     expect_nothing_lost
   end
@@ -162,13 +179,15 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     expect_nothing_lost
   end
 
-  it 'recovers when the last view ended before its members were seen to catch up, and the third member is unreachable' do
+  it 'recovers when the last view ended before its members were seen to catch up, ' \
+     'and the third member is unreachable' do
     [0, 1].each { |i| lab.exec(i, 'pkill', '-STOP', '-x', 'galera-start') }
     lab.power_off(2)
     wait('a view of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
     lab.power_off(0, 1)
     lab.power_on(0, 1)
-    expect(follow_advice(/MembersUnreachable: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).excluded).to eq(['mysql/2'])
+    expect(follow_advice(/MembersUnreachable: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).excluded)
+      .to eq(['mysql/2'])
     lab.power_on(2)
     follow_advice(/./, needs_operator: false)
     expect_nothing_lost
@@ -202,6 +221,8 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
   end
 
   def wait_diagnose_output(instance, pattern)
-    wait("diagnose on #{instance} to match #{pattern.inspect}") { lab.exec(instance, Chaos::Faults::CTL, 'diagnose').text.match?(pattern) }
+    wait("diagnose on #{instance} to match #{pattern.inspect}") do
+      lab.exec(instance, Chaos::Faults::CTL, 'diagnose').text.match?(pattern)
+    end
   end
 end

@@ -10,9 +10,12 @@ RSpec.describe 'data that another release wrote', type: :cluster do
   frozen = File.join(RELEASE_DIR, 'spec/frozen')
   keys = JSON.parse(File.read("#{frozen}/0.9.0/backup/keys.json"))
   encryption = { 'recipients' => [keys['recipient']], 'identity' => keys['identity'] }
-  properties = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.encryption' => encryption, 'backup.authentication.key' => keys['authentication_key'] }
+  properties = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.encryption' => encryption,
+                 'backup.authentication.key' => keys['authentication_key'] }
   ClusterSpec.with_lab(self, 'frozen', ops: Lab::OpsFiles.default('backup', 'backup-binlogs'),
-                                       properties: ClusterSpec::CLIENT_PROPERTIES.merge(BackupHelpers::SHARE, properties))
+                                       properties: ClusterSpec::CLIENT_PROPERTIES.merge(
+                                         BackupHelpers::SHARE, properties
+                                       ))
 
   def release = observation(0).dig('member', 'version')
 
@@ -20,6 +23,7 @@ RSpec.describe 'data that another release wrote', type: :cluster do
     it 'is recorded' do
       target = "#{frozen}/#{release}/backup/repository"
       raise "#{target} exists: raise the version in src/workspace.toml first" if File.exist?(target)
+
       wait('the first backup', 180) { backup_status(0)['backups']&.any? }
       write(0, 'in the backup')
       name = wait('a backup') { backup(0, 'take').text[/Taken: ([^,]+)/, 1] }
@@ -57,11 +61,15 @@ RSpec.describe 'data that another release wrote', type: :cluster do
     rows(writer, "UPDATE mariadb_galera.writer SET version = 99, written_by = '7.0.0'")
     lab.kill(writer)
     survivor = (lab.members - [writer]).first
-    wait('the refusal') { log(survivor, 'galera-agent/galera-agent.log').include?('does not understand what release 7.0.0 wrote') }
+    wait('the refusal') do
+      log(survivor, 'galera-agent/galera-agent.log').include?('does not understand what release 7.0.0 wrote')
+    end
     wait_healthy
     expect(open_members).to eq([])
 
-    table = value(survivor, "SELECT GROUP_CONCAT(COLUMN_NAME, ' ', COLUMN_TYPE ORDER BY ORDINAL_POSITION SEPARATOR ', ') FROM information_schema.COLUMNS " \
+    table = value(survivor,
+                  "SELECT GROUP_CONCAT(COLUMN_NAME, ' ', COLUMN_TYPE ORDER BY ORDINAL_POSITION SEPARATOR ', ') " \
+                  'FROM information_schema.COLUMNS ' \
                             "WHERE TABLE_SCHEMA = 'mariadb_galera' AND TABLE_NAME = 'writer'")
     sample = File.read(Dir["#{frozen}/*/writer.sql"].max_by { |path| Gem::Version.new(path.split('/')[-2]) })
     expect(sample).to include("(#{table}, PRIMARY KEY")
@@ -75,7 +83,8 @@ RSpec.describe 'data that another release wrote', type: :cluster do
       copy = "#{lab.dir}/share/backups/frozen-#{version}"
       FileUtils.cp_r(repository, copy)
       FileUtils.chown_R('vcap', 'vcap', copy)
-      plan = backup(0, 'restore', Dir.children("#{copy}/full").first, '--to-end', '--from-deployment', File.basename(copy))
+      plan = backup(0, 'restore', Dir.children("#{copy}/full").first, '--to-end', '--from-deployment',
+                    File.basename(copy))
       expect_success(backup(0, *command_from_plan(plan)))
       expect_ledger(['in the backup', 'in the binary logs'])
       wait('a writer') { open_members.one? }

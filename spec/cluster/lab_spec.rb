@@ -17,7 +17,8 @@ RSpec.describe 'the lab', type: :cluster do
 
   it 'is fully removed by `down` after `up` was killed at any point' do
     [0.4, 1.5, 3].each do |seconds|
-      up = Process.spawn(lab_command, '--lab', 'killed', 'up', *ClusterSpec::MINIMAL.flat_map { |o| ['--ops', o] }, %i[out err] => '/dev/null')
+      up = Process.spawn(lab_command, '--lab', 'killed', 'up', *ClusterSpec::MINIMAL.flat_map { |o| ['--ops', o] },
+                         %i[out err] => '/dev/null')
       sleep seconds
       Process.kill('KILL', up)
       Process.wait(up)
@@ -53,7 +54,8 @@ RSpec.describe 'the lab', type: :cluster do
   attr_reader :lab
 
   it 'exits with 1 for a failed command and 2 for a usage error' do
-    { %w[--lab none status] => 1, %w[dance] => 2, [] => 2, %w[--lab none sql 0 SELECT] => 1, %w[--help] => 0 }.each do |arguments, status|
+    { %w[--lab none status] => 1, %w[dance] => 2, [] => 2, %w[--lab none sql 0 SELECT] => 1, %w[--help] => 0 }
+      .each do |arguments, status|
       system(lab_command, *arguments, %i[out err] => '/dev/null')
       expect($?.exitstatus).to eq(status), arguments.join(' ')
     end

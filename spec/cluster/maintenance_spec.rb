@@ -25,7 +25,11 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   def status(instance = 0) = ctl(instance, 'status').out.gsub(/\s+/, ' ')
-  def events(instance, name) = lab.exec(instance, 'grep', '-c', "\"event\":\"#{name}\"", '/var/vcap/store/mariadb/galera/journal.jsonl').out.to_i
+
+  def events(instance, name)
+    lab.exec(instance, 'grep', '-c', "\"event\":\"#{name}\"", '/var/vcap/store/mariadb/galera/journal.jsonl').out.to_i
+  end
+
   # Returns { scope => state }, or {} if the agent does not answer.
   def maintenance_states(instance)
     http_status, body = http(instance, '/v1/maintenance')
@@ -40,8 +44,8 @@ RSpec.describe 'maintenance mode', type: :cluster do
 
   def be_refused_for_maintenance = match([409, a_string_including('maintenance of the whole cluster is on')])
 
-  # Expects no mariadbd start during the block or for several monit cycles and peer polls after it. Counts journal events, because
-  # the process list would also show a mariadbd that only runs position recovery.
+  # Expects no mariadbd start during the block or for several monit cycles and peer polls after it. Counts journal
+  # events, because the process list would also show a mariadbd that only runs position recovery.
   def expect_no_start(*instances)
     starts = -> { instances.to_h { |i| [i, events(i, 'mariadbd.started')] } }
     before = starts.call
@@ -53,7 +57,11 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   # The supervisor clears a used override at its next probe. An unused one lasts for an hour.
-  def wait_override_used(instance) = wait('the maintenance override to be consumed') { supervisor(instance)&.then { |it| it.dig('maintenance_gate', 'override_owner').nil? } }
+  def wait_override_used(instance)
+    wait('the maintenance override to be consumed') do
+      supervisor(instance)&.then { |it| it.dig('maintenance_gate', 'override_owner').nil? }
+    end
+  end
 
   def adopted?(instance, pid) = supervisor(instance)&.dig('child')&.values_at('pid', 'start_mode') == [pid, 'adopted']
 
@@ -66,9 +74,13 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect(lab.members.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'on'))
       expect(lab.members.map { |i| events(i, 'maintenance.on') }).to eq([1, 1, 1])
       # The health check answers from the last probe.
-      wait('the health check to show maintenance') { JSON.parse(http(0, '/api/v1/status', auth: false).last).values_at('healthy', 'maintenance') == [true, true] }
+      wait('the health check to show maintenance') do
+        JSON.parse(http(0, '/api/v1/status', auth: false).last).values_at('healthy', 'maintenance') == [true, true]
+      end
       expect(http(0, '/', auth: false)).to eq([200, 'synced'])
-      expect(status(2)).to start_with('Cluster:').and include('Status: HEALTHY.', 'warning Maintenance: maintenance of the whole cluster is on, by alice')
+      expect(status(2)).to start_with('Cluster:').and include(
+        'Status: HEALTHY.', 'warning Maintenance: maintenance of the whole cluster is on, by alice'
+      )
     end
 
     it 'refuses a second owner without --replace, and names the first' do
@@ -85,7 +97,11 @@ RSpec.describe 'maintenance mode', type: :cluster do
       lab.members.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-agent') }
       lab.members.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start') }
       wait('every mariadbd to be adopted') { lab.members.all? { |i| adopted?(i, before[i]) } }
-      wait('every agent to report maintenance again') { lab.members.all? { |i| http(i, '/', auth: false).first == 200 && maintenance_states(i) == { 'cluster' => 'on' } } }
+      wait('every agent to report maintenance again') do
+        lab.members.all? do |i|
+          http(i, '/', auth: false).first == 200 && maintenance_states(i) == { 'cluster' => 'on' }
+        end
+      end
       expect(pids).to eq(before)
     end
 
@@ -105,9 +121,15 @@ RSpec.describe 'maintenance mode', type: :cluster do
       wait_detail('mysql/2', /maintenance of the whole cluster is on/)
       expect(supervisor(2).dig('maintenance_gate', 'override_owner')).to be_nil
       # The health check reports the real state, and adds that maintenance is on.
-      wait('the health check to report stopped and maintenance') { http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/] }
-      expect(status).to include('Status: DEGRADED', 'galera-ctl runbook MemberDown', 'Maintenance is on, so nothing is started or recovered automatically', 'galera-ctl maintenance start mysql/2', 'warning Maintenance: maintenance of the whole cluster is on, by')
-      expect(errand('mysql/0')['mysql/0']).to have_attributes(status: 3, out: a_string_including('Refused: maintenance of the whole cluster is on'))
+      wait('the health check to report stopped and maintenance') do
+        http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/]
+      end
+      expect(status).to include('Status: DEGRADED', 'galera-ctl runbook MemberDown',
+                                'Maintenance is on, so nothing is started or recovered automatically',
+                                'galera-ctl maintenance start mysql/2',
+                                'warning Maintenance: maintenance of the whole cluster is on, by')
+      expect(errand('mysql/0')['mysql/0'])
+        .to have_attributes(status: 3, out: a_string_including('Refused: maintenance of the whole cluster is on'))
     end
 
     it 'lets the operator start one named member once' do
@@ -138,7 +160,8 @@ RSpec.describe 'maintenance mode', type: :cluster do
         lab.members.each { |i| wait_detail(i, /maintenance of the whole cluster is on.*otherwise: PC recovery/) }
       end
       refused = maintenance('off', '--owner', 'alice')
-      expect_result(refused, 3, 'If maintenance ended now, this would happen automatically:', 'mysql/1 would run PC recovery', 'Refused: the cluster is not healthy')
+      expect_result(refused, 3, 'If maintenance ended now, this would happen automatically:',
+                    'mysql/1 would run PC recovery', 'Refused: the cluster is not healthy')
       expect(lab.members.map { |i| lab.mariadbd(i) }).to all(be_nil)
       output = switch_off('--owner', 'alice', '--force')
       expect(output).to include('mysql/2 acknowledged', 'Automatic recovery resumes after 3 more checks')
@@ -162,10 +185,13 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect_result(refused, 3, 'Refused: maintenance of the whole cluster is on', '--during-maintenance')
       expect(lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--during-maintenance').status).to eq(2)
       forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--during-maintenance')
-      expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'a write was seen on each')]), forced.to_s
+      expect([forced.status, forced.text])
+        .to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'a write was seen on each')]),
+            forced.to_s
       wait_healthy
       expect_nothing_lost
-      expect(switch_off('--owner', 'alice')).to include('Healthy:', 'nothing would be started or recovered automatically', 'mysql/2 acknowledged')
+      expect(switch_off('--owner', 'alice'))
+        .to include('Healthy:', 'nothing would be started or recovered automatically', 'mysql/2 acknowledged')
     end
 
     it 'passes the newer state, on or off, to a member that was down' do
@@ -173,7 +199,8 @@ RSpec.describe 'maintenance mode', type: :cluster do
       lab.power_off(2)
       wait('a primary component of two') { [0, 1].all? { |i| wsrep(i, 'cluster_size') == '2' } }
       partial = maintenance('off', '--force')
-      expect_result(partial, 1, 'mysql/1 acknowledged', 'mysql/2 NOT acknowledged', 'copies the change as soon as its agent reaches another member')
+      expect_result(partial, 1, 'mysql/1 acknowledged', 'mysql/2 NOT acknowledged',
+                    'copies the change as soon as its agent reaches another member')
       lab.power_on(2)
       wait('mysql/2 to adopt the newer record') { maintenance_states(2) == { 'cluster' => 'off' } }
       wait_healthy
@@ -212,7 +239,9 @@ RSpec.describe 'maintenance mode', type: :cluster do
     it 'counts as on when the maintenance file is unreadable, until the operator ends it with --force' do
       file = '/var/vcap/store/mariadb/galera/maintenance.json'
       lab.exec(1, 'sh', '-c', "echo '{' > #{file}")
-      wait('status to report the unreadable file') { status.include?('warning Maintenance: the maintenance state of mysql/1 is unreadable') }
+      wait('status to report the unreadable file') do
+        status.include?('warning Maintenance: the maintenance state of mysql/1 is unreadable')
+      end
       expect_no_start(1) do
         lab.kill(1)
         wait_detail('mysql/1', /cannot be read .*counts as on/)
@@ -226,11 +255,15 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   describe 'enabling and ending' do
-    def cluster_record = wait('the agent of mysql/0') { observation(0).dig('maintenance', 'records') }.find { |it| it['scope'] == 'cluster' }
+    def cluster_record
+      wait('the agent of mysql/0') { observation(0).dig('maintenance', 'records') }
+        .find { |it| it['scope'] == 'cluster' }
+    end
 
     # Covers: H4, H5
     it 'refuses to start during an operation, and keeps reporting that operation when forced' do
-      fence = { operation_id: '00000000-0000-4000-8000-00000000000a', owner: 'a slow errand', reason: 'test', lease_secs: 300 }
+      fence = { operation_id: '00000000-0000-4000-8000-00000000000a', owner: 'a slow errand', reason: 'test',
+                lease_secs: 300 }
       http(2, '/v1/fence', method: 'POST', body: fence)
       refused = maintenance('on', '--owner', 'alice', '--reason', 'r')
       expect_result(refused, 3, 'Operations in progress:', 'mysql/2: fenced by a slow errand: test', '--force')
@@ -267,7 +300,8 @@ RSpec.describe 'maintenance mode', type: :cluster do
     it 'can be switched on all instances at once' do
       on_all = ->(*arguments) { lab.members.map { |i| Thread.new { maintenance(*arguments, on: i) } }.map(&:value) }
       expect(on_all.call).to all(be_ok)
-      expect(on_all.call(*%w[on --owner alice --reason r])).to all(have_attributes(status: 0, out: include('is on, by alice: r')))
+      expect(on_all.call(*%w[on --owner alice --reason r]))
+        .to all(have_attributes(status: 0, out: include('is on, by alice: r')))
       expect(on_all.call('off')).to all(be_ok)
       expect(lab.members.map { |i| maintenance_states(i)['cluster'] }).to all(eq('off'))
       # Each command reads its own clock, and the record with the earlier time can arrive last.
@@ -297,13 +331,20 @@ RSpec.describe 'maintenance mode', type: :cluster do
         result = maintenance(*arguments)
         expect([result.status, result.err]).to match([2, error])
       end
-      bad = { records: [{ scope: 'cluster', revision: 99, type: 'on', owner: ' ', reason: 'r', since: 1, until: 2, unfinished: [] }] }
-      [bad, { records: [{ scope: 'mysql/9', revision: 99, type: 'off', ended_by: 'x', ended_at: 1, unfinished: [] }] }, { record: [] }, '{'].each do |body|
+      bad = {
+        records: [
+          { scope: 'cluster', revision: 99, type: 'on', owner: ' ', reason: 'r', since: 1, until: 2, unfinished: [] }
+        ]
+      }
+      [bad, { records: [{ scope: 'mysql/9', revision: 99, type: 'off', ended_by: 'x', ended_at: 1, unfinished: [] }] },
+       { record: [] }, '{'].each do |body|
         expect(http(0, '/v1/maintenance', method: 'POST', body: body)).to match([400, a_string_including('error')])
       end
       old = { records: [{ scope: 'cluster', revision: 1, type: 'off', ended_by: 'x', ended_at: 1, unfinished: [] }] }
-      expect(http(0, '/v1/maintenance', method: 'POST', body: old)).to match([409, a_string_including('a newer maintenance record exists')])
-      expect(http(0, '/v1/maintenance/override', method: 'POST', body: { owner: '', reason: 'r', lease_secs: 5 }).first).to eq(409)
+      expect(http(0, '/v1/maintenance', method: 'POST', body: old))
+        .to match([409, a_string_including('a newer maintenance record exists')])
+      expect(http(0, '/v1/maintenance/override', method: 'POST', body: { owner: '', reason: 'r', lease_secs: 5 }).first)
+        .to eq(409)
       expect(lab.members.map { |i| observation(i)['maintenance']['records'] }).to eq(before)
     end
   end

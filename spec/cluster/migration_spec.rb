@@ -10,8 +10,11 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
   # Runs a block in the shell that step 1 opens, and returns its output. `variables` replace the page's sample values.
   def run_block(block, **variables)
     return copy_files(block) if block.place == 'your workstation'
+
     shell = @guide.blocks('Step 1').find { |it| it.place == block.place }
-    script = @variables.merge(variables).reduce(shell.script + block.script) { |text, (name, value)| text.sub(/^#{name}=.*/, "#{name}=#{value}") }
+    script = @variables.merge(variables).reduce(shell.script + block.script) do |text, (name, value)|
+      text.sub(/^#{name}=.*/, "#{name}=#{value}")
+    end
     result = vm_for(block).exec('bash', '-ec', script)
     expect(result).to be_ok, "#{block.script}\n#{result}"
     result.out
@@ -24,14 +27,17 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
     from, to = block.script.scan(/bosh -d (OLD|NEW) scp/).flatten.map { |name| name == 'OLD' ? @old.vm : lab.vm(1) }
     source = from.path(block.script[%r{mysql/1:(\S+)}, 1])
     run_block(@guide.blocks('Step 1').last)
-    FileUtils.cp(File.directory?(source) ? Dir["#{source}/*"] : source, to.path(block.script.scan(%r{mysql/1:(\S+)}).last.first))
+    FileUtils.cp(File.directory?(source) ? Dir["#{source}/*"] : source,
+                 to.path(block.script.scan(%r{mysql/1:(\S+)}).last.first))
   end
 
   def export_and_import
     expect(run_section('Step 4').first).to start_with('-- Dump completed')
     # How MariaDB 10.1 begins a view. The lab's source server is newer.
     placeholder = "/*!50001 CREATE TABLE app.v (\n  n tinyint NOT NULL\n) ENGINE=MyISAM */;\nDROP TABLE app.v;\n"
-    expect(lab.exec(1, 'sh', '-c', 'gzip >> /var/vcap/store/migration/dump.sql.gz', stdin: placeholder)).to be_ok if @old.vm.name.start_with?('mariadb')
+    if @old.vm.name.start_with?('mariadb')
+      expect(lab.exec(1, 'sh', '-c', 'gzip >> /var/vcap/store/migration/dump.sql.gz', stdin: placeholder)).to be_ok
+    end
     expect(run_section('Step 5')).to eq(["Import completed\n"])
     # The examples log in on the other member, which applies the grants last.
     rows(0, 'SET wsrep_sync_wait = 1; SELECT 1')
@@ -39,7 +45,10 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
 
   def checksums_match? = run_section('Step 9').uniq.size == 1
   def replication_status = run_block(@guide.blocks('Step 6').last)
-  def sql_as(user, password, statement) = lab.exec(1, *%W[mariadb --no-defaults -h#{lab.address(0)} -u#{user} -p#{password} -N -e], statement)
+
+  def sql_as(user, password, statement)
+    lab.exec(1, *%W[mariadb --no-defaults -h#{lab.address(0)} -u#{user} -p#{password} -N -e], statement)
+  end
 
   def write_to_old_cluster
     @old.sql(<<~SQL)
@@ -52,24 +61,30 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
 
   def expect_identical_copy
     expect(checksums_match?).to be(true)
-    queries, results = %w[sql txt].map { |type| File.read(lab.vm(1).path("/var/vcap/store/migration/checksums.#{type}")) }
+    queries, results = %w[sql txt].map do |type|
+      File.read(lab.vm(1).path("/var/vcap/store/migration/checksums.#{type}"))
+    end
     expect(results).to include("app.orders\t", "reports.totals\t")
     # The other member has the same data.
-    expect(rows(0, "SET wsrep_sync_wait = 1; #{queries}")).to eq(results.lines.grep_v(/\Aname\t/).map { |line| line.chomp.split("\t") })
+    expect(rows(0, "SET wsrep_sync_wait = 1; #{queries}"))
+      .to eq(results.lines.grep_v(/\Aname\t/).map { |line| line.chomp.split("\t") })
   end
 
-  { 'pxc-release' => Lab::SourceServers::MYSQL.keys, 'cf-mysql-release' => [Lab::SourceServers::MARIADB] }.to_a.product(%w[10.11 11.8]) do |(release, servers), series|
+  { 'pxc-release' => Lab::SourceServers::MYSQL.keys, 'cf-mysql-release' => [Lab::SourceServers::MARIADB] }.to_a
+    .product(%w[10.11 11.8]) do |(release, servers), series|
     context "from #{release} to MariaDB #{series}" do
       guide = MigrationGuide.new(release)
       from_mysql = release == 'pxc-release'
-      ClusterSpec.with_lab(self, 'migrate', rebuild_on_failure: false, nodes: 2, series: series, ops: ClusterSpec::MINIMAL,
+      ClusterSpec.with_lab(self, 'migrate', rebuild_on_failure: false, nodes: 2, series: series,
+                           ops: ClusterSpec::MINIMAL,
                                             properties: guide.properties)
 
       servers.each do |server|
         context "with #{server} as the source" do
           before(:context) do
             @guide, @old = guide, OldMember.new(lab, server)
-            @variables = { MYSQL_VERSION: server[/[\d.]+/], OLD_ADDRESS: OldMember::ADDRESS, PACKAGE: lab.series.package }
+            @variables = { MYSQL_VERSION: server[/[\d.]+/], OLD_ADDRESS: OldMember::ADDRESS,
+                           PACKAGE: lab.series.package }
             @old.start
             @old.sql(File.read(File.join(__dir__, 'support/migration.sql')))
           end
@@ -83,29 +98,37 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
             report = run_section('Step 2').first
             expect(report.lines.grep(/\Ano primary key/)).to eq(["no primary key\treports\tno_key\n"])
             @old.sql('ALTER TABLE reports.no_key ADD PRIMARY KEY (id)')
-            expect(report).to include("FLOAT column\tapp\torders", "account\tapp-binding\t%", *("JSON column\tapp\tdocuments" if from_mysql))
+            expect(report).to include("FLOAT column\tapp\torders", "account\tapp-binding\t%",
+                                      *("JSON column\tapp\tdocuments" if from_mysql))
           end
 
           it 'copies data, stored programs, passwords and grants' do
             export_and_import
             expect(sql_as('app', 'secret', 'SELECT app.twice(total) FROM app.paid_count').to_s).to eq("2\n")
-            expect(sql_as('app-binding', 'bound', 'SELECT COUNT(*) >= 0, @@max_user_connections FROM reports.totals').to_s).to eq("1\t7\n")
+            expect(
+              sql_as('app-binding', 'bound', 'SELECT COUNT(*) >= 0, @@max_user_connections FROM reports.totals').to_s
+            ).to eq("1\t7\n")
             expect(sql_as('app-binding', 'bound', 'DELETE FROM reports.totals').err).to include('DELETE command denied')
-            expect(rows(0, 'SHOW TRIGGERS FROM app; SELECT event_name FROM information_schema.events').map(&:first)).to eq(%w[count_order tick])
+            expect(rows(0, 'SHOW TRIGGERS FROM app; SELECT event_name FROM information_schema.events').map(&:first))
+              .to eq(%w[count_order tick])
           end
 
           if from_mysql && series == '10.11'
             it 'cannot replicate' do
               run_section('Step 6')
               write_to_old_cluster
-              wait('replication to fail') { replication_status.include?("Character set '#255' is not a compiled character set") }
+              wait('replication to fail') do
+                replication_status.include?("Character set '#255' is not a compiled character set")
+              end
               run_block(guide.blocks('Step 8').last)
             end
           else
             it 'replicates to every member until writes stop' do
               run_section('Step 6')
               write_to_old_cluster
-              wait('replication to catch up') { replication_status.match?(/IO_Running: Yes.*SQL_Running: Yes.*Behind_Master: 0$/m) }
+              wait('replication to catch up') do
+                replication_status.match?(/IO_Running: Yes.*SQL_Running: Yes.*Behind_Master: 0$/m)
+              end
               run_section('Step 7')
               print_position, wait_for_position, stop_replication = guide.blocks('Step 8')
               file, size = run_block(print_position).split
@@ -132,10 +155,13 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
 
           it 'rolls back with the writes that the new cluster received' do
             expect(sql_as('app', 'secret', "INSERT INTO app.orders (note) VALUES ('after the switch')")).to be_ok
-            expect(run_section('After applications').values_at(0, 2)).to match([start_with('-- Dump completed'), "Import completed\n"])
+            expect(run_section('After applications').values_at(0, 2))
+              .to match([start_with('-- Dump completed'), "Import completed\n"])
             expect(checksums_match?).to be(true)
             run_section('Before applications')
-            expect(@old.client("DELETE FROM app.orders WHERE note = 'after the switch'; SELECT ROW_COUNT()", user: 'app').out).to eq("1\n")
+            expect(
+              @old.client("DELETE FROM app.orders WHERE note = 'after the switch'; SELECT ROW_COUNT()", user: 'app').out
+            ).to eq("1\n")
           end
         end
       end

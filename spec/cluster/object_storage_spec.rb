@@ -12,15 +12,20 @@ RSpec.describe 'backups in object storage', type: :cluster do
 
   # Deploys one member with enough incompressible data for a multipart upload.
   def deploy_with(storage)
-    properties = storage.merge('schedule' => '', 'verify_schedule' => '', 'interval' => '1s', 'keep' => 1, 'keep_for' => '0s')
+    properties = storage.merge('schedule' => '', 'verify_schedule' => '', 'interval' => '1s', 'keep' => 1,
+                               'keep_for' => '0s')
     lab.up(nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: properties.transform_keys { |name| "backup.#{name}" })
-    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.notes (id SERIAL PRIMARY KEY, note TEXT); CREATE TABLE shop.noise (id SERIAL PRIMARY KEY, bytes BLOB)')
+    rows(0,
+         'CREATE DATABASE shop; CREATE TABLE shop.notes (id SERIAL PRIMARY KEY, note TEXT); ' \
+         'CREATE TABLE shop.noise (id SERIAL PRIMARY KEY, bytes BLOB)')
     rows(0, 'INSERT INTO shop.noise (bytes) SELECT RANDOM_BYTES(1024) FROM shop.seq_1_to_10000')
   end
 
   # The job starts its first backup and verification automatically, and runs one task at a time.
   def backup_when_idle(*args)
-    expect_success(wait("backup #{args.first} to run", 120) { backup(0, *args).then { |result| result unless result.text.include?('already running') } })
+    expect_success(wait("backup #{args.first} to run", 120) do
+      backup(0, *args).then { |result| result unless result.text.include?('already running') }
+    end)
   end
 
   def take = backup_when_idle('take').text[/Taken: ([^,]+)/, 1]
@@ -30,7 +35,9 @@ RSpec.describe 'backups in object storage', type: :cluster do
   def insert_and_archive(note)
     rows(0, "INSERT INTO shop.notes (note) VALUES ('#{note}')")
     seqno = Integer(wsrep(0, 'last_committed'))
-    wait("seqno #{seqno} to be archived") { sleep(0.5) && segment_keys.any? { |key| File.basename(key).split('-')[2].to_i >= seqno } }
+    wait("seqno #{seqno} to be archived") do
+      sleep(0.5) && segment_keys.any? { |key| File.basename(key).split('-')[2].to_i >= seqno }
+    end
   end
 
   def expect_expired_files_to_be_deleted
@@ -59,7 +66,8 @@ RSpec.describe 'backups in object storage', type: :cluster do
     it 'restores a backup that was uploaded in parts, and its binlogs' do
       name = take
       insert_and_archive('after the backup')
-      expect(backup_when_idle('dump', name, '--to-end', '--database', 'shop', '--table', 'notes').out).to include("'after the backup'")
+      expect(backup_when_idle('dump', name, '--to-end', '--database', 'shop', '--table', 'notes').out)
+        .to include("'after the backup'")
     end
 
     it('deletes expired backups and their binlogs') { expect_expired_files_to_be_deleted }
@@ -78,7 +86,8 @@ RSpec.describe 'backups in object storage', type: :cluster do
 
     it "reports the store's error for a wrong account key" do
       with_storage_settings('account_key' => ['wrong key'].pack('m0')) do
-        expect(status_and_error(backup(0, 'list'))).to match([1, %r{azure://backups/container/director-1/.*Azure returned Auth\w+}])
+        expect(status_and_error(backup(0, 'list')))
+          .to match([1, %r{azure://backups/container/director-1/.*Azure returned Auth\w+}])
       end
     end
   end
@@ -87,8 +96,10 @@ RSpec.describe 'backups in object storage', type: :cluster do
     before(:context) do
       create_lab
       @store = Lab::ObjectStore.new(lab).start(all_features: true)
-      options = { 'endpoint' => "https://#{Lab::ObjectStore::HOST}:7480", 'addressing_style' => 'virtual', 'upload_checksums' => true, 'bulk_delete' => false,
-                  'server_side_encryption' => 'aws:kms', 'kms_key_id' => Lab::ObjectStore::KMS_KEY_ID, 'storage_class' => 'STANDARD_IA' }
+      options = { 'endpoint' => "https://#{Lab::ObjectStore::HOST}:7480", 'addressing_style' => 'virtual',
+                  'upload_checksums' => true, 'bulk_delete' => false,
+                  'server_side_encryption' => 'aws:kms', 'kms_key_id' => Lab::ObjectStore::KMS_KEY_ID,
+                  'storage_class' => 'STANDARD_IA' }
       deploy_with('s3' => store.properties.merge(options))
       lab.dns.publish(Lab::ObjectStore::HOST_NAMES.product([store.address]))
     end
@@ -99,9 +110,13 @@ RSpec.describe 'backups in object storage', type: :cluster do
 
     it 'stores single and multipart uploads with the KMS key and the storage class' do
       name = take
-      data, manifest = [data_key(name), store.keys.grep(%r{/full/#{name}/backup.json}).fetch(0)].map { |key| store.headers(key) }
+      data, manifest = [data_key(name), store.keys.grep(%r{/full/#{name}/backup.json}).fetch(0)]
+        .map { |key| store.headers(key) }
       expect(data['etag']).to match(/-\d+"\z/)
-      expect([data, manifest]).to all(include('x-amz-server-side-encryption-aws-kms-key-id' => Lab::ObjectStore::KMS_KEY_ID, 'x-amz-storage-class' => 'STANDARD_IA'))
+      expect([data, manifest]).to all(include(
+                                        'x-amz-server-side-encryption-aws-kms-key-id' => Lab::ObjectStore::KMS_KEY_ID,
+                                        'x-amz-storage-class' => 'STANDARD_IA'
+                                      ))
     end
 
     it 'deletes a locked backup with single requests to the virtual host, and the bucket retains it' do

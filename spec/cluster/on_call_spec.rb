@@ -13,14 +13,20 @@ RSpec.describe 'what the person on call sees', type: :cluster do
   def wait_verdict(verdict, exit_code)
     wait("the verdict #{verdict} everywhere") do
       metrics(0).include?(%(verdict="#{verdict}")) && http(0, '/page').last.include?("<h2>#{verdict}") &&
-        %w[status diagnose].all? { |command| ctl(0, command).then { |it| it.status == exit_code && it.text.include?("Status: #{verdict}") } }
+        %w[status diagnose].all? do |command|
+          ctl(0, command).then { |it| it.status == exit_code && it.text.include?("Status: #{verdict}") }
+        end
     end
   end
 
   it 'is a guide that the agent serves and galera-ctl prints' do
-    expect(ctl(0, 'runbook').out).to eq(File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/on-call.md'), encoding: 'UTF-8'))
+    expect(ctl(0, 'runbook').out)
+      .to eq(File.read(File.join(RELEASE_DIR, 'src/guide/troubleshooting/on-call.md'), encoding: 'UTF-8'))
     expect(ctl(0, 'runbook', 'Nonsense')).to have_attributes(status: 2, err: include('no code or page "Nonsense"'))
-    browse = ->(path) { lab.exec(0, 'curl', '-sSLk', '--path-as-is', '-u', credentials(0).join(':'), '-w', '%{http_code}', "https://127.0.0.1:9200#{path}").out }
+    browse = lambda do |path|
+      lab.exec(0, 'curl', '-sSLk', '--path-as-is', '-u', credentials(0).join(':'), '-w', '%{http_code}',
+               "https://127.0.0.1:9200#{path}").out
+    end
     expect(browse.call('/guide/DiskFull')).to include('<h2 id="diskfull">').and end_with('200')
     expect(%w[/guide/../v1/observation /guide/../../../../../../etc/passwd].map(&browse)).to all(end_with('404'))
     expect(http(0, '/guide/DiskFull', auth: false).first).to eq(401)

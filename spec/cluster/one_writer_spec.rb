@@ -8,11 +8,15 @@ require_relative 'support/writer_helpers'
 RSpec.describe 'the single writer', type: :cluster do
   include WriterHelpers
   # One example holds the cluster in flow control.
-  properties = { 'proxy.reader_port' => 3308, 'mariadb.event_scheduler' => true, 'mariadb.stalled_member_timeout' => '1h' }
-  ClusterSpec.with_lab(self, 'writer', ops: ClusterSpec::DEFAULT, properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
+  properties = { 'proxy.reader_port' => 3308, 'mariadb.event_scheduler' => true,
+                 'mariadb.stalled_member_timeout' => '1h' }
+  ClusterSpec.with_lab(self, 'writer', ops: ClusterSpec::DEFAULT,
+                       properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
 
   before do
-    rows(0, "#{Lab::LedgerWriter::CREATE_TABLE}; CREATE TABLE IF NOT EXISTS ledger.accounts (id INT PRIMARY KEY); REPLACE INTO ledger.accounts VALUES (1)")
+    rows(0,
+         "#{Lab::LedgerWriter::CREATE_TABLE}; CREATE TABLE IF NOT EXISTS ledger.accounts (id INT PRIMARY KEY); " \
+         'REPLACE INTO ledger.accounts VALUES (1)')
     @writer = current_writer
   end
   after do
@@ -25,12 +29,17 @@ RSpec.describe 'the single writer', type: :cluster do
 
   def standbys = lab.members - [writer]
   def insert = "INSERT INTO ledger.entries VALUES ('#{SecureRandom.hex(6)}')"
-  def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+
+  def health(proxy)
+    lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+  end
 
   it 'refuses writes and locks on a standby, directly and through the reader port', :gate do
     [connect(standbys.first), connect('proxy/0', port: 3308)].each do |session|
       expect(session.query('SELECT COUNT(*) FROM ledger.accounts')).to eq([['1']])
-      [insert, 'SELECT id FROM ledger.accounts FOR UPDATE'].each { |statement| expect { session.query(statement) }.to raise_error(Lab::Connection::Lost, 'ERROR 1290') }
+      [insert, 'SELECT id FROM ledger.accounts FOR UPDATE'].each do |statement|
+        expect { session.query(statement) }.to raise_error(Lab::Connection::Lost, 'ERROR 1290')
+      end
     end
     rows(standbys.first, 'SET GLOBAL read_only = OFF')
     wait('the agent to close the standby again') { open_members == [writer] }
@@ -43,10 +52,12 @@ RSpec.describe 'the single writer', type: :cluster do
     wait('the switchover to wait for the transaction') { writer_status(writer)['successor'] }
     second = connect('proxy/0')
     expect(second.query("SELECT #{Lab::MEMBER_NAME}, GET_LOCK('migration', 0)")).to eq([[writer, '0']])
-    expect { second.query('SELECT id FROM ledger.accounts FOR UPDATE NOWAIT') }.to raise_error(Lab::Connection::Lost, 'ERROR 1205')
+    expect { second.query('SELECT id FROM ledger.accounts FOR UPDATE NOWAIT') }
+      .to raise_error(Lab::Connection::Lost, 'ERROR 1205')
     holder.query(insert, 'COMMIT')
     expect(switchover.value).to be_ok
-    expect(connect('proxy/0').query("SELECT #{Lab::MEMBER_NAME}, GET_LOCK('migration', 0)")).to match([[satisfy { |name| standbys.include?(name) }, '1']])
+    expect(connect('proxy/0').query("SELECT #{Lab::MEMBER_NAME}, GET_LOCK('migration', 0)"))
+      .to match([[satisfy { |name| standbys.include?(name) }, '1']])
     expect { holder.query('SELECT 1') }.to raise_error(Lab::Connection::Lost)
   end
 
@@ -56,7 +67,9 @@ RSpec.describe 'the single writer', type: :cluster do
     commits = Thread.new { loop { session.query(insert) } rescue Lab::Connection::Lost }
     wait('flow control') { wsrep(writer, 'local_send_queue').to_i.positive? }
     switchover = Thread.new { ctl(writer, 'switchover', standbys.first, '--wait', '1s', limit: 200) }
-    wait('the writer to wait for the commit') { log(writer, 'galera-agent/galera-agent.log').include?('is still committing') }
+    wait('the writer to wait for the commit') do
+      log(writer, 'galera-agent/galera-agent.log').include?('is still committing')
+    end
     expect(open_members).to eq([writer])
     blocker.close
     expect(switchover.value).to be_ok
@@ -67,7 +80,11 @@ RSpec.describe 'the single writer', type: :cluster do
 
   it 'ends a slow CREATE TABLE ... SELECT for a switchover, like any other transaction', :gate do
     session = connect('proxy/0')
-    copy = Thread.new { session.query('CREATE TABLE ledger.copy (id INT PRIMARY KEY) SELECT seq + SLEEP(1) AS id FROM ledger.seq_1_to_900') rescue Lab::Connection::Lost }
+    copy = Thread.new do
+      session.query(
+        'CREATE TABLE ledger.copy (id INT PRIMARY KEY) SELECT seq + SLEEP(1) AS id FROM ledger.seq_1_to_900'
+      ) rescue Lab::Connection::Lost
+    end
     wait('the copy to run') { rows(writer, 'SHOW PROCESSLIST').flatten.include?('User sleep') }
     expect(ctl(writer, 'switchover', '--wait', '1s', limit: 200)).to be_ok
     expect(lab.members.flat_map { |member| rows(member, "SHOW TABLES FROM ledger LIKE 'copy'") }).to eq([])
@@ -79,7 +96,8 @@ RSpec.describe 'the single writer', type: :cluster do
   it 'disconnects no client while a switchover waits for an import, and keeps serving when it gives up', :gate do
     session, import = connect('proxy/0'), Lab::PersistentClient.new(lab.vm(writer), Lab::SOCKET_CLIENT)
     import.query_once('LOCK TABLES ledger.accounts WRITE')
-    expect(ctl(writer, 'switchover', '--wait', '1s', limit: 200)).to have_attributes(status: 1, err: include('no member took over'))
+    expect(ctl(writer, 'switchover', '--wait', '1s', limit: 200))
+      .to have_attributes(status: 1, err: include('no member took over'))
     expect([session.query(insert, "SELECT #{Lab::MEMBER_NAME}"), served_by('proxy/1')]).to eq([[[writer]], writer])
   ensure
     import&.close
@@ -119,7 +137,9 @@ RSpec.describe 'the single writer', type: :cluster do
 
   it 'undoes a manual read_only, and logs the command that stops writes' do
     rows(writer, 'SET GLOBAL read_only = ON')
-    wait('the reason') { log(writer, 'galera-agent/galera-agent.log').match?(/writer.closed .*galera-ctl read-only on/) }
+    wait('the reason') do
+      log(writer, 'galera-agent/galera-agent.log').match?(/writer.closed .*galera-ctl read-only on/)
+    end
     wait('a writer') { open_members.one? }
   end
 
@@ -129,7 +149,10 @@ RSpec.describe 'the single writer', type: :cluster do
       until is_done
         begin
           session = connect('proxy/0')
-          session.query("/* migration */ CREATE TABLE ledger.t#{name = SecureRandom.hex(4)} (id INT PRIMARY KEY)", "ALTER TABLE ledger.t#{name} ADD c INT") until is_done
+          until is_done
+            session.query("/* migration */ CREATE TABLE ledger.t#{name = SecureRandom.hex(4)} (id INT PRIMARY KEY)",
+                          "ALTER TABLE ledger.t#{name} ADD c INT")
+          end
         rescue Lab::Connection::Lost
           retry
         end
@@ -139,7 +162,11 @@ RSpec.describe 'the single writer', type: :cluster do
     expect(restarts).to eq([])
     is_done = true
     migration.join
-    columns = lab.members.map { |member| rows(member, "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.accounts; SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = 'ledger' ORDER BY 1, 2") }
+    columns = lab.members.map do |member|
+      rows(member,
+           'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.accounts; ' \
+           "SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = 'ledger' ORDER BY 1, 2")
+    end
     expect(columns.flatten(1).tally.reject { |_, count| count == 3 }).to eq({})
   ensure
     is_done = true
@@ -147,11 +174,20 @@ RSpec.describe 'the single writer', type: :cluster do
 
   it 'keeps serving while it rolls back a large transaction for a switchover' do
     batch = connect('proxy/0')
-    batch.query('CREATE TABLE ledger.batch (id INT PRIMARY KEY, v BIGINT, KEY (v))', 'INSERT INTO ledger.batch VALUES (0, 0)')
-    statement = Thread.new { batch.query('INSERT INTO ledger.batch SELECT seq, CRC32(seq) FROM ledger.seq_1_to_100000000') rescue Lab::Connection::Lost }
-    wait('the transaction to be large') { value(writer, 'SELECT MAX(trx_rows_modified) FROM information_schema.INNODB_TRX').to_i > 200_000 }
+    batch.query('CREATE TABLE ledger.batch (id INT PRIMARY KEY, v BIGINT, KEY (v))',
+                'INSERT INTO ledger.batch VALUES (0, 0)')
+    statement = Thread.new do
+      batch.query(
+        'INSERT INTO ledger.batch SELECT seq, CRC32(seq) FROM ledger.seq_1_to_100000000'
+      ) rescue Lab::Connection::Lost
+    end
+    wait('the transaction to be large') do
+      value(writer, 'SELECT MAX(trx_rows_modified) FROM information_schema.INNODB_TRX').to_i > 200_000
+    end
     switchover = Thread.new { ctl(writer, 'switchover', '--wait', '1s', limit: 400) }
-    wait('the rollback') { value(writer, "SELECT COUNT(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'ROLLING BACK'") == '1' }
+    wait('the rollback') do
+      value(writer, "SELECT COUNT(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'ROLLING BACK'") == '1'
+    end
     expect(writer_status(writer)).to include('phase' => 'open', 'awaited_rows' => be_positive)
     expect(switchover.value).to be_ok
   ensure
@@ -175,7 +211,8 @@ RSpec.describe 'the single writer', type: :cluster do
     lab.cut_link('proxy/0', standbys.first)
     lab.cut_link('proxy/1', writer)
     wait('proxy/1 to fail its health check') { health('proxy/1') == 'no writer 503' }
-    expect([served_by('proxy/0'), served_by('proxy/1'), open_members, writer_status(writer)['term']]).to eq([writer, nil, [writer], term])
+    expect([served_by('proxy/0'), served_by('proxy/1'), open_members, writer_status(writer)['term']])
+      .to eq([writer, nil, [writer], term])
   end
 
   it 'serves no client through a proxy that loses the writer and the other proxy', :gate do
@@ -190,7 +227,10 @@ RSpec.describe 'the single writer', type: :cluster do
   it 'keeps the sessions of the writer while its agent and supervisor are restarted', :gate do
     session = connect('proxy/0').tap { |it| it.query('BEGIN', insert) }
     lab.monit(writer, 'stop', 'galera-agent')
-    wait('the proxy to notice') { log('proxy/0', 'proxy/haproxy.log').lines.grep(%r{members/#{writer.tr('/', '-')} is (UP|DOWN)}).last&.include?('DOWN') }
+    wait('the proxy to notice') do
+      log('proxy/0', 'proxy/haproxy.log').lines.grep(%r{members/#{writer.tr('/', '-')} is (UP|DOWN)}).last
+        &.include?('DOWN')
+    end
     expect(served_by('proxy/0')).to eq(writer)
     lab.exec(writer, 'pkill', '-KILL', '-x', 'galera-start')
     lab.monit(writer, 'start', 'galera-agent')
@@ -204,9 +244,13 @@ RSpec.describe 'the single writer', type: :cluster do
     standbys.each { |standby| lab.cut_link(writer, standby) }
     wait('another writer') { standbys.include?(served_by('proxy/0')) }
     expect { session.query('SELECT COUNT(*) FROM ledger.entries') }.to raise_error(Lab::Connection::Lost)
-    wait('the old writer to notice') { lab.mariadbd(writer) != server || wsrep(writer, 'cluster_status') == 'non-Primary' }
+    wait('the old writer to notice') do
+      lab.mariadbd(writer) != server || wsrep(writer, 'cluster_status') == 'non-Primary'
+    end
     lab.heal
-    wait('the old writer to be killed') { log(writer, 'mariadb/mariadb.err.log').include?('writer.killed') && lab.mariadbd(writer) != server }
+    wait('the old writer to be killed') do
+      log(writer, 'mariadb/mariadb.err.log').include?('writer.killed') && lab.mariadbd(writer) != server
+    end
   end
 
   # Covers: H1, H8
@@ -215,7 +259,9 @@ RSpec.describe 'the single writer', type: :cluster do
     proxies.each { |proxy| lab.cut_link(proxy, writer) }
     lab.cut_link('proxy/0', standbys.first)
     lab.cut_link('proxy/1', standbys.first)
-    wait('status to report the writer as unreached') { ctl(writer, 'status').text.include?("no proxy reaches #{writer}") }
+    wait('status to report the writer as unreached') do
+      ctl(writer, 'status').text.include?("no proxy reaches #{writer}")
+    end
     expect(open_members).to eq([writer])
     expect(ctl(writer, 'maintenance', 'off', '--force')).to be_ok
     wait('the role to move') { served_by('proxy/0') == standbys.last }
@@ -250,8 +296,11 @@ RSpec.describe 'the single writer', type: :cluster do
   end
 
   it 'runs scheduled events on the writer only, and on the new one after a switchover' do
-    connect('proxy/0').query("CREATE EVENT ledger.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ledger.entries VALUES (CONCAT('tick ', #{Lab::MEMBER_NAME}, ' ', UUID()))")
-    ran_on = -> { rows(writer, "SELECT DISTINCT SUBSTRING(note, 6, 7) FROM ledger.entries WHERE note LIKE 'tick %'").flatten }
+    connect('proxy/0').query('CREATE EVENT ledger.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ledger.entries ' \
+                             "VALUES (CONCAT('tick ', #{Lab::MEMBER_NAME}, ' ', UUID()))")
+    ran_on = lambda do
+      rows(writer, "SELECT DISTINCT SUBSTRING(note, 6, 7) FROM ledger.entries WHERE note LIKE 'tick %'").flatten
+    end
     wait('the event to run') { ran_on.call == [writer] }
     expect(ctl(writer, 'switchover', standbys.last)).to be_ok
     wait('the event to run on the new writer') { ran_on.call.sort == [writer, standbys.last].sort }

@@ -21,19 +21,27 @@ RSpec.describe 'privilege separation', type: :cluster do
     yield
   ensure
     sh('/var/vcap/jobs/mariadb/bin/stop')
-    sh('rm -f /var/vcap/store/mariadb/galera && mv -n /var/vcap/store/mariadb/galera.own /var/vcap/store/mariadb/galera') if sh('test -e /var/vcap/store/mariadb/galera.own').ok?
+    if sh('test -e /var/vcap/store/mariadb/galera.own').ok?
+      sh('rm -f /var/vcap/store/mariadb/galera && mv -n /var/vcap/store/mariadb/galera.own ' \
+         '/var/vcap/store/mariadb/galera')
+    end
     sh('/var/vcap/jobs/mariadb/bin/start')
     lab.monit(0, 'monitor', 'mariadb')
     wait_healthy
   end
 
-  before { sh('mkdir -p -m 0700 /var/vcap/secret && echo root >/var/vcap/secret/file && chmod 600 /var/vcap/secret/file') }
+  before do
+    sh('mkdir -p -m 0700 /var/vcap/secret && echo root >/var/vcap/secret/file && chmod 600 /var/vcap/secret/file')
+  end
 
   # Covers: C1
   it 'neither changes ownership nor writes through a symlink planted by vcap' do
     with_mariadb_stopped do
-      expect(as_vcap('sh', '-c', 'cd /var/vcap/store/mariadb && mv galera galera.own && ln -s /var/vcap/secret galera')).to be_ok
-      expect(as_vcap('sh', '-c', 'cd /var/vcap/sys/log/mariadb && rm -f drain.log && ln -s /var/vcap/secret/file drain.log')).to be_ok
+      expect(as_vcap('sh', '-c', 'cd /var/vcap/store/mariadb && mv galera galera.own && ln -s /var/vcap/secret galera'))
+        .to be_ok
+      expect(as_vcap(
+               'sh', '-c', 'cd /var/vcap/sys/log/mariadb && rm -f drain.log && ln -s /var/vcap/secret/file drain.log'
+             )).to be_ok
       sh("#{start}; /var/vcap/jobs/mariadb/bin/drain job_shutdown hash_unchanged; /var/vcap/jobs/mariadb/bin/pre-start")
       expect([stat('/var/vcap/secret'), stat('/var/vcap/secret/file')]).to eq(['700 root', '600 root'])
       expect(sh('ls /var/vcap/secret; cat /var/vcap/secret/file').out).to eq("file\nroot\n")
@@ -67,7 +75,8 @@ RSpec.describe 'privilege separation', type: :cluster do
   it 'rejects a configuration file that a non-root user can write' do
     with_mariadb_stopped do
       sh("chown vcap #{member}")
-      expect([sh(start).status, sh(start).err]).to match([2, /member.yml: unsafe to use as root: .*member.yml is owned by another user, not root/])
+      expect([sh(start).status, sh(start).err])
+        .to match([2, /member.yml: unsafe to use as root: .*member.yml is owned by another user, not root/])
       expect(stat('/var/vcap/store/mariadb')).to eq('750 vcap')
     ensure
       sh("chown root:vcap #{member}")
@@ -76,7 +85,8 @@ RSpec.describe 'privilege separation', type: :cluster do
 
   # Covers: C1
   it 'runs errands and operator hooks as vcap' do
-    sh('mkdir -p /var/vcap/hooks/post-bootstrap && echo "#!/bin/sh\nid -un >/tmp/who" >/var/vcap/hooks/post-bootstrap/who && chmod 755 /var/vcap/hooks/post-bootstrap/who')
+    sh('mkdir -p /var/vcap/hooks/post-bootstrap && echo "#!/bin/sh\nid -un >/tmp/who" ' \
+       '>/var/vcap/hooks/post-bootstrap/who && chmod 755 /var/vcap/hooks/post-bootstrap/who')
     with_mariadb_stopped { remove_saved_views }
     lab.monit(0, 'unmonitor', 'mariadb')
     lab.kill(0)
@@ -95,12 +105,17 @@ RSpec.describe 'privilege separation', type: :cluster do
   it 'does not let a client create a table in the directory of PID files and sockets' do
     elsewhere = "DATA DIRECTORY='/var/vcap/sys/run/mariadb'"
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS far')
-    without_guards { %w[InnoDB Aria].each { |engine| expect(lab.sql(0, "CREATE TABLE far.#{engine} (id INT PRIMARY KEY) ENGINE=#{engine} #{elsewhere}")).to be_ok } }
+    without_guards do
+      %w[InnoDB Aria].each do |engine|
+        expect(lab.sql(0, "CREATE TABLE far.#{engine} (id INT PRIMARY KEY) ENGINE=#{engine} #{elsewhere}")).to be_ok
+      end
+    end
     expect(sh('find /var/vcap/sys/run/mariadb -path "*far*"').out).to eq('')
   end
 
   it 'does not let a client name a database after an InnoDB, backup or SST file' do
-    expect(%w[ib_logfile1 xtrabackup_checkpoints].map { |name| lab.sql(0, "CREATE DATABASE #{name}").err }).to all(include('Incorrect database name'))
+    expect(%w[ib_logfile1 xtrabackup_checkpoints].map { |name| lab.sql(0, "CREATE DATABASE #{name}").err })
+      .to all(include('Incorrect database name'))
   end
 
   it 'detaches daemons from the terminal that started them' do
@@ -124,7 +139,9 @@ RSpec.describe 'privilege separation', type: :cluster do
       with_mariadb_stopped do
         sh("cp -p #{member} #{member}.own && echo '{' >#{member}")
         lab.monit(0, 'start', 'mariadb')
-        wait('the error in the log') { log_tail('mariadb/galera-start.log').call.match?(/ERROR start.failed .*member.yml: is not YAML/) }
+        wait('the error in the log') do
+          log_tail('mariadb/galera-start.log').call.match?(/ERROR start.failed .*member.yml: is not YAML/)
+        end
       ensure
         sh("mv #{member}.own #{member}")
       end
@@ -132,7 +149,8 @@ RSpec.describe 'privilege separation', type: :cluster do
 
     it 'is logged for an unmounted disk' do
       with_mariadb_stopped do
-        sh('monit -c /var/vcap/monit/monitrc unmonitor galera-agent; /var/vcap/jobs/galera-agent/bin/stop; umount /var/vcap/store')
+        sh('monit -c /var/vcap/monit/monitrc unmonitor galera-agent; /var/vcap/jobs/galera-agent/bin/stop; ' \
+           'umount /var/vcap/store')
         %w[mariadb galera-agent].each { |service| lab.monit(0, 'start', service) }
         { 'mariadb/galera-start.log' => 'start', 'galera-agent/galera-agent.log' => 'agent' }.each do |file, name|
           wait("the error in #{file}", 60) { log_tail(file).call.match?(/ERROR #{name}.failed .*no disk is mounted/) }

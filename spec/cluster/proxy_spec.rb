@@ -5,7 +5,8 @@ require_relative 'support/client_load'
 RSpec.shared_context 'with probes of the proxies' do
   # Opens a new connection through the proxy. The output is the name of the member that serves it.
   def new_client(proxy, port = 3306)
-    command = ['mariadb', '--no-defaults', '-h', lab.address(proxy), '-P', port.to_s, '-u', 'client', '--password=secret', '--connect-timeout=10', '-BNe', "SELECT #{Lab::MEMBER_NAME}"]
+    command = ['mariadb', '--no-defaults', '-h', lab.address(proxy), '-P', port.to_s, '-u', 'client',
+               '--password=secret', '--connect-timeout=10', '-BNe', "SELECT #{Lab::MEMBER_NAME}"]
     lab.exec('proxy/1', *command)
   end
 
@@ -15,9 +16,14 @@ RSpec.shared_context 'with probes of the proxies' do
              stdin: "#{command}\n", env: { 'PATH' => '/usr/bin:/var/vcap/packages/socat/bin' }).out
   end
 
-  def health(proxy) = lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+  def health(proxy)
+    lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+  end
+
   # BOSH DNS runs the health script as vcap.
-  def dns_healthy(instance, job) = lab.exec(instance, *%w[setpriv --reuid=vcap --regid=vcap --init-groups], "/var/vcap/jobs/#{job}/bin/dns/healthy")
+  def dns_healthy(instance, job)
+    lab.exec(instance, *%w[setpriv --reuid=vcap --regid=vcap --init-groups], "/var/vcap/jobs/#{job}/bin/dns/healthy")
+  end
 end
 
 # Two proxies on their own VMs, with a client writing continuously through each.
@@ -26,13 +32,17 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
   ops = ClusterSpec::DEFAULT + Lab::OpsFiles.named('smoke-tests')
   drain_seconds = 10 * Lab::TIMEOUT_FACTOR
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
-  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => "#{drain_seconds}s",
-                                                                                          'proxy.drain.delay' => '0s' })
+  ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ops,
+                       properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307,
+                                     'proxy.reader_port' => 3308, 'proxy.drain.timeout' => "#{drain_seconds}s",
+                                     'proxy.drain.delay' => '0s' })
 
   before(:context) do
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS ledger')
     lab.sql(0, Lab::LedgerWriter::CREATE_TABLE)
-    @clients = %w[proxy/0 proxy/1].map { |p| Lab::LedgerWriter.new(lab, p, user: 'client', password: 'secret', ledger: ledger).start }
+    @clients = %w[proxy/0 proxy/1].map do |p|
+      Lab::LedgerWriter.new(lab, p, user: 'client', password: 'secret', ledger: ledger).start
+    end
   end
   after(:context) { @clients&.each(&:stop) }
 
@@ -51,9 +61,20 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
   def current_writer = writers.first
   def others = lab.members - [current_writer]
 
-  def up?(proxy, member) = haproxy(proxy, 'show stat').lines.any? { |l| l.start_with?("members,#{member.tr('/', '-')},") && l.split(',')[17].start_with?('UP') }
+  def up?(proxy, member)
+    haproxy(proxy, 'show stat').lines.any? do |l|
+      l.start_with?("members,#{member.tr('/', '-')},") && l.split(',')[17].start_with?('UP')
+    end
+  end
+
   def wait_up(member) = wait("both proxies to mark #{member} up") { %w[proxy/0 proxy/1].all? { |p| up?(p, member) } }
-  def wait_writer(*members) = wait("the writer to be one of #{members.join(', ')}, for all clients") { writers.uniq.size == 1 && members.include?(current_writer) }
+
+  def wait_writer(*members)
+    wait("the writer to be one of #{members.join(', ')}, for all clients") do
+      writers.uniq.size == 1 && members.include?(current_writer)
+    end
+  end
+
   def dns_name(instance) = Lab::Dns.name_of(lab.vm(instance).instance)
   def proxy_log(proxy) = log(proxy, 'proxy/galera-proxy.log')
 
@@ -72,12 +93,18 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
   end
 
   it 'balances readers over the non-writers, skips a lagging member, and falls back to the writer' do
-    readers_at = ->(*members) { wait("readers at #{members.join(', ')}") { Array.new(4) { new_client('proxy/0', 3308).out.chomp }.uniq.sort == members } }
+    readers_at = lambda do |*members|
+      wait("readers at #{members.join(', ')}") do
+        Array.new(4) { new_client('proxy/0', 3308).out.chomp }.uniq.sort == members
+      end
+    end
     locks = [2, 1].map { |i| Lab::PersistentClient.new(lab.vm(i), Lab::SOCKET_CLIENT) }
     readers_at.call('mysql/1', 'mysql/2')
     locks.first.query('FLUSH TABLES WITH READ LOCK')
     readers_at.call('mysql/1')
-    wait('mysql/2 to be healthy but lagging') { %w[/ /?current].map { |path| http(2, path, auth: false) } == [[200, 'synced'], [503, 'behind']] }
+    wait('mysql/2 to be healthy but lagging') do
+      %w[/ /?current].map { |path| http(2, path, auth: false) } == [[200, 'synced'], [503, 'behind']]
+    end
     locks.last.query('FLUSH TABLES WITH READ LOCK')
     readers_at.call('mysql/0')
     locks.each(&:close)
@@ -99,11 +126,17 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
   end
 
   it 'serves a password-protected statistics page' do
-    user = lab.exec('proxy/0', 'sh', '-c', %q{sed -n "s/ *user '\(.*\)' insecure-password '\(.*\)'/\1:\2/p" /var/vcap/jobs/proxy/config/haproxy.cfg}).out.chomp
-    page = ->(*options) { lab.exec('proxy/0', 'curl', '--silent', *options, '--insecure', "https://#{lab.address('proxy/0')}:8080/").out }
+    user = lab.exec(
+      'proxy/0', 'sh', '-c',
+      %q{sed -n "s/ *user '\(.*\)' insecure-password '\(.*\)'/\1:\2/p" /var/vcap/jobs/proxy/config/haproxy.cfg}
+    ).out.chomp
+    page = lambda do |*options|
+      lab.exec('proxy/0', 'curl', '--silent', *options, '--insecure', "https://#{lab.address('proxy/0')}:8080/").out
+    end
     expect(page.('-u', user)).to include('mysql-0', 'Statistics Report').and match(%r{Writer: mysql/\d})
     expect(page.()).not_to include('mysql-0')
-    expect(lab.exec('proxy/0', 'stat', '-L', '-c', '%a %U', '/var/vcap/jobs/proxy/config/haproxy.cfg').out).to eq("600 vcap\n")
+    expect(lab.exec('proxy/0', 'stat', '-L', '-c', '%a %U', '/var/vcap/jobs/proxy/config/haproxy.cfg').out)
+      .to eq("600 vcap\n")
   end
 
   # Covers: Q8, H8
@@ -125,7 +158,9 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
 
   it 'keeps the writer and all connections across a reload' do
     writer = current_writer
-    stats = first_client.measure('a reload') { expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').out).to eq("reloaded\n") }
+    stats = first_client.measure('a reload') do
+      expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').out).to eq("reloaded\n")
+    end
     RSpec.configuration.reporter.message("  #{stats}")
     # Connections from before the reload are closed only after drain.timeout.
     expect(stats.errors).to eq([])
@@ -140,7 +175,9 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     during('both proxies stopped at once and restarted by monit') do
       seen = %w[proxy/0 proxy/1].to_h { |p| [p, proxy_log(p).size] }
       seen.keys.map { |p| Thread.new { lab.exec(p, 'pkill', '-TERM', '-x', 'galera-proxy') } }.each(&:join)
-      wait('both proxies to be back') { seen.all? { |p, size| proxy_log(p)[size..].include?("from=none to=#{writer}") && health(p) == 'ok 200' } }
+      wait('both proxies to be back') do
+        seen.all? { |p, size| proxy_log(p)[size..].include?("from=none to=#{writer}") && health(p) == 'ok 200' }
+      end
     end
     expect_writer_to_stay(writer)
   end
@@ -194,7 +231,8 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
       wait('the health port to be closed') { health('proxy/0') == ' 000' }
       wait('new clients to be refused') { !new_client('proxy/0').ok? }
       served = first_client.measure('draining') { first_client.wait_for_writes }
-      expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').to_s).to match(/this proxy is draining|HAProxy is not running/)
+      expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').to_s)
+        .to match(/this proxy is draining|HAProxy is not running/)
       expect(served.errors).to eq([])
       expect(drain.value).to eq("0\n")
       lab.start('proxy/0')
@@ -202,16 +240,22 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     RSpec.configuration.reporter.message("  #{stats}")
     expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'refusing new clients')
     expect(log('proxy/0', 'proxy/drain.log')).not_to include('HAProxy did not exit within the drain timeout')
-    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i).to be >= drain_seconds - 1
+    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i)
+      .to be >= drain_seconds - 1
   end
 
   it 'passes the smoke tests through each proxy and on each member' do
     results = lab.run_errand('smoke-tests')
     expect(results.keys).to eq(lab.members)
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/0'].text).to include("proxy/1 (#{dns_name('proxy/1')}:3306): test row written and read back on #{current_writer}", "mysql/2 (#{dns_name('mysql/2')}:3306): replicated")
-    expect(results['mysql/0'].text).to include('The cluster is serving: wrote through 2 of 2 endpoints, and read each write on 3 of 3 members.')
-    wait('the smoke test tables to be dropped') { value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0' }
+    expect(results['mysql/0'].text)
+      .to include("proxy/1 (#{dns_name('proxy/1')}:3306): test row written and read back on #{current_writer}",
+                  "mysql/2 (#{dns_name('mysql/2')}:3306): replicated")
+    expect(results['mysql/0'].text)
+      .to include('The cluster is serving: wrote through 2 of 2 endpoints, and read each write on 3 of 3 members.')
+    wait('the smoke test tables to be dropped') do
+      value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0'
+    end
   end
 
   it 'fails the smoke tests when a member or a proxy is down' do
@@ -223,7 +267,10 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     wait('proxy/1 to be down') { health('proxy/1') == ' 000' }
     result = lab.run_errand('smoke-tests', instance: current_writer).values.first
     expect(result.status).to eq(1)
-    expect(result.text).to match(/#{gone} \(\S+\): FAILED: could not connect/).and match(%r{proxy/1 \(\S+\): FAILED: could not connect}).and include("proxy/0 (#{dns_name('proxy/0')}:3306): test row written")
+    expect(result.text).to match(/#{gone} \(\S+\): FAILED: could not connect/)
+      .and match(%r{proxy/1 \(\S+\): FAILED: could not connect}).and include(
+        "proxy/0 (#{dns_name('proxy/0')}:3306): test row written"
+      )
     expect(result.err).to match(/5 of 8 checks failed.*bosh run-errand diagnose --instance #{current_writer}/)
     lab.monit('proxy/1', 'start', 'proxy')
     start_all([gone])
@@ -238,7 +285,9 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
       wait('the proxies to report no writer') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'no writer 503' } }
       expect(dns_healthy('proxy/0', 'proxy').status).to eq(1)
       # Clients are held in the backend, so a rejected one must not get there. Column 7 is the total number of sessions.
-      backend_sessions = -> { Integer(haproxy('proxy/0', 'show stat').lines.grep(/\Amariadb,BACKEND,/).first.split(',')[7]) }
+      backend_sessions = lambda do
+        Integer(haproxy('proxy/0', 'show stat').lines.grep(/\Amariadb,BACKEND,/).first.split(',')[7])
+      end
       expect { expect(new_client('proxy/0')).not_to be_ok }.not_to change(&backend_sessions)
       start_all
       wait_healthy
@@ -248,7 +297,9 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
 
   it 'has lost no acknowledged write' do
     clients.each(&:stop)
-    RSpec.configuration.reporter.message("  #{ledger.size} writes were acknowledged in total, 0 of them lost") if expect_nothing_lost
+    if expect_nothing_lost
+      RSpec.configuration.reporter.message("  #{ledger.size} writes were acknowledged in total, 0 of them lost")
+    end
   end
 
   def members_except(member) = lab.members - [member]
@@ -258,7 +309,9 @@ end
 RSpec.describe 'a proxy that reaches the members by IP address', type: :cluster do
   include_context 'with probes of the proxies'
   ClusterSpec.with_lab(self, 'proxy', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY,
-                                      properties: ClusterSpec::CLIENT_PROPERTIES.merge('proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308))
+                                      properties: ClusterSpec::CLIENT_PROPERTIES.merge(
+                                        'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308
+                                      ))
 
   it 'does not route to another cluster that has taken over the address of a member' do
     address = lab.address('mysql/0')
@@ -272,7 +325,9 @@ RSpec.describe 'a proxy that reaches the members by IP address', type: :cluster 
       haproxy('proxy/0', 'show stat').lines.grep(/\A(members|readers),mysql-0,/).all?(/,UP,|another instance answers/)
     end
     expect([3306, 3307, 3308].map { |port| new_client('proxy/0', port).out }).to all(eq(''))
-    wait('the health checks to fail') { [health('proxy/0'), dns_healthy('proxy/0', 'proxy').status] == ['no writer 503', 1] }
+    wait('the health checks to fail') do
+      [health('proxy/0'), dns_healthy('proxy/0', 'proxy').status] == ['no writer 503', 1]
+    end
 
     lab.restart('proxy/0', skip_drain: true)
     expect(new_client('proxy/0').out).to eq('')

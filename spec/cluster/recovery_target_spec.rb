@@ -6,7 +6,8 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'recovery targets', type: :cluster do
   include BackupHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
-  ClusterSpec.with_lab(self, 'target', nodes: 1, ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge(unscheduled))
+  ClusterSpec.with_lab(self, 'target', nodes: 1, ops: BackupHelpers::BINLOG_OPS,
+                       properties: BackupHelpers::SHARE.merge(unscheduled))
 
   # Runs a backup command, and repeats it while an automatic backup or verification is running.
   def run(*args)
@@ -21,14 +22,21 @@ RSpec.describe 'recovery targets', type: :cluster do
   def plan_for(*args) = JSON.parse(expect_success(run('restore', *args, '--json')).out)
   def dump(*args) = expect_success(run('dump', *args, '--database', database, '--table', 't'))
   def ids_in(dump) = dump.out.scan(/\((\d+)\)[,;]$/).flatten.map(&:to_i)
-  def seqno = value(0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_last_committed'").to_i
+
+  def seqno
+    value(
+      0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_last_committed'"
+    ).to_i
+  end
 
   # Waits until everything is archived, without relying on GTIDs. Returns the transactions after the backup `name`.
   def archived(name)
     marker = "marker_#{SecureRandom.hex(4)}"
     rows(0, "CREATE TABLE #{database}.#{marker} (i INT PRIMARY KEY)")
     listed = []
-    wait('the binlogs to be archived') { sleep(0.5) && (listed = transactions(name)).any? { |entry| entry['summary'].include?(marker) } }
+    wait('the binlogs to be archived') do
+      sleep(0.5) && (listed = transactions(name)).any? { |entry| entry['summary'].include?(marker) }
+    end
     listed
   end
 
@@ -43,7 +51,9 @@ RSpec.describe 'recovery targets', type: :cluster do
   it 'stops at the named transaction although a client has made its GTID occur twice' do
     insert(1..10)
     reused = gtid[/\d+$/].to_i
-    rows(0, "SET wsrep_gtid_seq_no = 18446744073709551615; INSERT INTO #{database}.t VALUES (11); INSERT INTO #{database}.t VALUES (12)")
+    rows(0,
+         "SET wsrep_gtid_seq_no = 18446744073709551615; INSERT INTO #{database}.t VALUES (11); " \
+         "INSERT INTO #{database}.t VALUES (12)")
     rows(0, "SET wsrep_gtid_seq_no = #{reused - 1}; INSERT INTO #{database}.t VALUES (13); DROP TABLE #{database}.t")
     listed = archived(name)
     expect(listed.count { |entry| entry['gtid'] == "0-1-#{reused}" }).to eq(2)
@@ -58,16 +68,22 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(error_text(expect_success(run('unpack', name, '--to-transaction', last)))).to match(boundary)
     lab.exec(0, 'rm', '-rf', '/var/vcap/store/mariadb/data.unpacked')
     expect(run('restore', name, '--to-transaction', last).text).to match(boundary)
-    expect(status_and_error(run('restore', name, '--to-transaction', "#{last}.9"))).to match([1, /no transaction #{last}.9/])
+    expect(status_and_error(run('restore', name, '--to-transaction', "#{last}.9")))
+      .to match([1, /no transaction #{last}.9/])
   end
 
   it 'lists the kind of change, every table and row counts, and no values' do
     columns = {
-      'TINYINT' => 1, 'SMALLINT' => 1, 'MEDIUMINT' => 1, 'BIGINT' => 1, 'FLOAT' => 1, 'DOUBLE' => 1, 'DECIMAL(30,7)' => 1, 'BIT(11)' => 1, 'BIT(8)' => 1,
-      'YEAR' => 2026, 'DATE' => 'NOW()', 'TIME(3)' => 'NOW()', 'DATETIME(6)' => 'NOW()', 'TIMESTAMP NULL' => 'NOW()', 'INT' => 'NULL',
-      'CHAR(6)' => "'secret'", 'CHAR(200) CHARSET utf8mb4' => "'secret'", 'VARCHAR(9)' => "'secret'", 'VARCHAR(300)' => "'secret'",
-      'VARCHAR(300) COMPRESSED' => "REPEAT('a', 200)", 'TEXT COMPRESSED' => "REPEAT('a', 200)", 'LONGBLOB' => "REPEAT('a', IF(seq = 7, 200000, 9))",
-      "ENUM('a')" => "'a'", "SET('a')" => "'a'", 'JSON' => "'{}'", 'POINT' => 'POINT(1, 1)', 'UUID' => 'UUID()', 'INET6' => "'::1'"
+      'TINYINT' => 1, 'SMALLINT' => 1, 'MEDIUMINT' => 1, 'BIGINT' => 1, 'FLOAT' => 1, 'DOUBLE' => 1,
+      'DECIMAL(30,7)' => 1, 'BIT(11)' => 1, 'BIT(8)' => 1,
+      'YEAR' => 2026, 'DATE' => 'NOW()', 'TIME(3)' => 'NOW()', 'DATETIME(6)' => 'NOW()', 'TIMESTAMP NULL' => 'NOW()',
+      'INT' => 'NULL',
+      'CHAR(6)' => "'secret'", 'CHAR(200) CHARSET utf8mb4' => "'secret'", 'VARCHAR(9)' => "'secret'",
+      'VARCHAR(300)' => "'secret'",
+      'VARCHAR(300) COMPRESSED' => "REPEAT('a', 200)", 'TEXT COMPRESSED' => "REPEAT('a', 200)",
+      'LONGBLOB' => "REPEAT('a', IF(seq = 7, 200000, 9))",
+      "ENUM('a')" => "'a'", "SET('a')" => "'a'", 'JSON' => "'{}'", 'POINT' => 'POINT(1, 1)', 'UUID' => 'UUID()',
+      'INET6' => "'::1'"
     }
     rows(0, <<~SQL)
       USE #{database};
@@ -83,9 +99,12 @@ RSpec.describe 'recovery targets', type: :cluster do
     rows(0, "DELETE FROM #{database}.parent WHERE id > 100")
     rows(0, 'CREATE DATABASE scratch; USE scratch; CREATE TABLE parent (id INT PRIMARY KEY)')
     summaries = archived(name).map { |entry| entry['summary'].gsub("#{database}.", '') }
-    expect(summaries).to include('INSERT parent (300 rows), INSERT t (300 rows)', 'UPDATE parent (20 rows)', 'DELETE parent (200 rows)')
+    expect(summaries).to include('INSERT parent (300 rows), INSERT t (300 rows)', 'UPDATE parent (20 rows)',
+                                 'DELETE parent (200 rows)')
 
-    kinds = ->(*filter) { transactions(name, '--table', "#{database}.parent", *filter).map { |entry| entry['summary'][/\w+/] } }
+    kinds = lambda do |*filter|
+      transactions(name, '--table', "#{database}.parent", *filter).map { |entry| entry['summary'][/\w+/] }
+    end
     expect(kinds.call).to eq(%w[CREATE CREATE INSERT UPDATE DELETE])
     expect(kinds.call('--until', time.iso8601(3))).to eq(%w[CREATE CREATE INSERT UPDATE])
     text = backup(0, 'transactions', name).out
@@ -94,8 +113,10 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(text).not_to include('secret')
 
     new_backup
-    since = backup(0, 'transactions').text[/Earlier transactions, back to .* are not shown. To list them, add `--since (\S+)`/, 1]
-    expect(backup(0, 'transactions', '--since', since.to_s).text).to include('Transactions after').and(satisfy { |list| !list.include?('not shown') })
+    since = backup(0, 'transactions')
+      .text[/Earlier transactions, back to .* are not shown. To list them, add `--since (\S+)`/, 1]
+    expect(backup(0, 'transactions', '--since', since.to_s).text)
+      .to include('Transactions after').and(satisfy { |list| !list.include?('not shown') })
   end
 
   it 'lists CREATE TABLE ... AS SELECT with and without rows' do
@@ -104,11 +125,13 @@ RSpec.describe 'recovery targets', type: :cluster do
     rows(0, "USE #{database}; CREATE OR REPLACE TABLE copy (id INT PRIMARY KEY) AS SELECT id FROM t WHERE id < 0")
     archived(name)
     summaries = transactions(name, '--table', "#{database}.copy").map { |entry| entry['summary'] }
-    expect(summaries).to match([/^CREATE TABLE `copy`.*, INSERT #{database}.copy \(3 rows\)$/, /^CREATE OR REPLACE TABLE `copy`/])
+    expect(summaries)
+      .to match([/^CREATE TABLE `copy`.*, INSERT #{database}.copy \(3 rows\)$/, /^CREATE OR REPLACE TABLE `copy`/])
   end
 
   it 'refuses to stop at the end of an older binlog chain unless the backup is named' do
-    # After a restore in another example, older chains have the same seqnos. Get past them, so that the ID is unambiguous.
+    # After a restore in another example, older chains have the same seqnos. Get past them, so that the ID is
+    # unambiguous.
     insert(1..100)
     rows(0, "DELETE FROM #{database}.t")
     skip = ['--to-end', '--skip-transaction', id_of('DELETE', archived(name))]
@@ -117,10 +140,12 @@ RSpec.describe 'recovery targets', type: :cluster do
     insert(101..103)
     archived(newer)
 
-    expect(status_and_error(run('dump', *skip, '--database', database))).to match([1, /do not reach the end of the recovery window.*`#{name} --to-end`/])
+    expect(status_and_error(run('dump', *skip, '--database', database)))
+      .to match([1, /do not reach the end of the recovery window.*`#{name} --to-end`/])
     named = dump(name, *skip)
     expect(ids_in(named)).to eq([*1..100])
-    expect([named, run('unpack', name, *skip)].map { |result| error_text(result) }).to all(match(/NOTE backup \S+ reaches further/))
+    expect([named, run('unpack', name, *skip)].map { |result| error_text(result) })
+      .to all(match(/NOTE backup \S+ reaches further/))
 
     window = plan_for('--to-end').fetch('recovery_window')
     expect_success(run('restore', '--to-time', window.fetch('from')))
@@ -141,13 +166,16 @@ RSpec.describe 'recovery targets', type: :cluster do
     wait('the backup job to stop') { !lab.exec(0, 'pgrep', '-x', 'galera-backup').ok? }
     in_gap = (Time.now.utc + 1).iso8601
     rows(0, "DO SLEEP(2); DELETE FROM #{database}.t; FLUSH BINARY LOGS")
-    wait('the binlogs to be purged') { rows(0, 'PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 HOUR; SHOW BINARY LOGS').size == 1 }
+    wait('the binlogs to be purged') do
+      rows(0, 'PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 HOUR; SHOW BINARY LOGS').size == 1
+    end
     newer = new_backup
 
     advice = error_text(run('restore', '--to-time', in_gap))[/To restore up to there, \w+ `([^`]*)`/, 1]
     expect(ids_in(dump(*advice.split))).to eq([1, 2, 3])
     expect(run('restore', name, '--to-end').text).to include('recoverable from', "backup #{newer} reaches further")
-    expect(run('restore', '--to-end').text).to include("Backup #{newer}").and(satisfy { |text| !text.include?('reaches further') })
+    expect(run('restore', '--to-end').text)
+      .to include("Backup #{newer}").and(satisfy { |text| !text.include?('reaches further') })
     expect(plan_for(name, '--to-end').dig('recovery_window', 'backup')).to eq(same_chain)
 
     # Delete the segment with the first INSERT after the backup.
@@ -155,8 +183,10 @@ RSpec.describe 'recovery targets', type: :cluster do
     segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.zst')].group_by { |file| File.dirname(file) }.values
     chain = segments.max_by { |files| files.map { |file| File.mtime(file) }.max }
     File.delete(chain.sort.find { |file| File.basename(file).split('-')[2].to_i >= first })
-    expect(backup(0, 'transactions', name).text).to include("To list later transactions: `galera-ctl backup transactions #{same_chain}`")
-    expect(status_and_error(run('restore', name, '--to-end'))).to match([1, /segment is missing.* later point, use backup #{same_chain}/])
+    expect(backup(0, 'transactions', name).text)
+      .to include("To list later transactions: `galera-ctl backup transactions #{same_chain}`")
+    expect(status_and_error(run('restore', name, '--to-end')))
+      .to match([1, /segment is missing.* later point, use backup #{same_chain}/])
   ensure
     lab.monit(0, 'start', 'backup')
   end
@@ -169,12 +199,15 @@ RSpec.describe 'recovery targets', type: :cluster do
     listed = archived(name)
     mistake, last = id_of('TRUNCATE', listed), listed.last.fetch('id')
     archived(new_backup)
-    expect(status_and_error(run('restore', name, '--before-transaction', mistake, '--skip-transaction', mistake))).to match([1, /cannot skip/])
+    expect(status_and_error(run('restore', name, '--before-transaction', mistake, '--skip-transaction', mistake)))
+      .to match([1, /cannot skip/])
 
     # The newest backup contains the mistake, so the plan must use the previous one.
     target = ['--to-end', '--skip-transaction', mistake]
-    expect(plan_for(*target)).to include('backup' => name, 'skipped' => [include('id' => mistake)], 'recovery_window' => include('from', 'to'))
-    expect(expect_success(run(*command_from_plan(run('restore', *target)))).text).to include("without transaction #{mistake}")
+    expect(plan_for(*target))
+      .to include('backup' => name, 'skipped' => [include('id' => mistake)], 'recovery_window' => include('from', 'to'))
+    expect(expect_success(run(*command_from_plan(run('restore', *target)))).text)
+      .to include("without transaction #{mistake}")
     wait_healthy
     expect(value(0, "SELECT COUNT(*) FROM #{database}.t")).to eq('42')
 
@@ -182,14 +215,17 @@ RSpec.describe 'recovery targets', type: :cluster do
     insert(100..(100 + [start - seqno, 0].max + 5))
     reused = archived(newer).last.fetch('id')
     expect(status_and_error(run('restore', '--before-transaction', reused))).to match([1, /ambiguous.*#{newer}/])
-    expect(run('restore', newer, '--before-transaction', reused).text).to include("First left out transaction #{reused} at")
+    expect(run('restore', newer, '--before-transaction', reused).text)
+      .to include("First left out transaction #{reused} at")
     expect(run('restore', '--before-transaction', last).text).to include("Backup #{name}")
 
     # The restore has started a new state UUID.
     old_plan = plan_for(name, '--to-end')
     expect(old_plan).to include('backup_that_reaches_further' => nil, 'ignores_other_state_uuids' => false)
-    expect(old_plan.dig('recovery_window', 'state_uuid')).not_to eq(plan_for('--to-end').dig('recovery_window', 'state_uuid'))
-    expect(run('restore', '--to-end').text).to include('also has backups with another state UUID', 'galera-ctl backup list')
+    expect(old_plan.dig('recovery_window', 'state_uuid'))
+      .not_to eq(plan_for('--to-end').dig('recovery_window', 'state_uuid'))
+    expect(run('restore', '--to-end').text)
+      .to include('also has backups with another state UUID', 'galera-ctl backup list')
   end
 end
 
@@ -198,22 +234,36 @@ RSpec.describe 'recovery targets if the members count GTIDs differently', type: 
   ClusterSpec.with_lab(self, 'target', ops: ClusterSpec::MINIMAL, rebuild_on_failure: false)
 
   def listed = backup(0, 'transactions', '--json').out.lines.map { |line| JSON.parse(line) }
-  def find_archived(text) = wait("#{text} to be archived") { sleep(0.5) && listed.find { |entry| entry['summary'].include?(text) } }
+
+  def find_archived(text)
+    wait("#{text} to be archived") { sleep(0.5) && listed.find { |entry| entry['summary'].include?(text) } }
+  end
 
   it 'stops at the named transaction after another member has taken over archiving' do
     rows(1, 'CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY)')
     # Without a binlog, this statement consumes a GTID on every member except the one that runs it.
-    without_guards { rows(1, "USE shop; CREATE TEMPORARY TABLE pattern (id INT PRIMARY KEY); #{'CREATE TABLE report LIKE pattern; DROP TABLE report; ' * 20}") }
-    lab.deploy(ops: BackupHelpers::BINLOG_OPS, properties: BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
+    without_guards do
+      rows(1,
+           'USE shop; CREATE TEMPORARY TABLE pattern (id INT PRIMARY KEY); ' \
+           "#{'CREATE TABLE report LIKE pattern; DROP TABLE report; ' * 20}")
+    end
+    lab.deploy(ops: BackupHelpers::BINLOG_OPS,
+               properties: BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
     wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }
-    rows(0, "#{(1..30).map { |id| "INSERT INTO shop.orders VALUES (#{id}); " }.join}CREATE TABLE shop.marker (id INT PRIMARY KEY)")
+    rows(0,
+         "#{(1..30).map { |id| "INSERT INTO shop.orders VALUES (#{id}); " }.join}CREATE TABLE shop.marker (id INT " \
+         'PRIMARY KEY)')
     find_archived('shop.marker')
     [0, 2].each { |i| lab.monit(i, 'stop', 'backup') }
     wait('only mysql/1 to run the backup job') { [0, 2].none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-backup').ok? } }
     rows(0, 'DROP TABLE shop.orders')
     mistake = find_archived('DROP TABLE')
     expect(listed.count { |entry| entry['gtid'] == mistake['gtid'] }).to eq(2)
-    dump = wait('the backup job to be idle') { backup(0, 'dump', '--before-transaction', mistake.fetch('id'), '--database', 'shop').then { |result| result if result.status != 3 } }
+    dump = wait('the backup job to be idle') do
+      backup(0, 'dump', '--before-transaction', mistake.fetch('id'), '--database', 'shop').then do |result|
+        result if result.status != 3
+      end
+    end
     expect(expect_success(dump).out.scan(/\(\d+\)[,;]$/).size).to eq(30)
   end
 end

@@ -11,9 +11,16 @@ RSpec.describe 'the recovery window', type: :cluster do
 
   def listing = JSON.parse(expect_success(backup(0, 'list', '--json')).out)
   def listed(name) = listing['backups'].find { |it| it['name'] == name }
-  def segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*')].grep(/\.zst\z/).sort_by { |file| File.basename(file) }
+
+  def segments
+    Dir[File.join(lab.dir, 'share/backups/*/logs/*/*')].grep(/\.zst\z/).sort_by { |file| File.basename(file) }
+  end
+
   def newest_summary = backup_status(0).fetch('backups', []).last || {}
-  def wait_idle = wait('the running task to finish') { !File.exist?(lab.vm(0).path('/var/vcap/sys/run/backup/run.pid')) }
+
+  def wait_idle
+    wait('the running task to finish') { !File.exist?(lab.vm(0).path('/var/vcap/sys/run/backup/run.pid')) }
+  end
 
   # Runs the statements, commits a row after them, and returns the segment that holds this row.
   def archive(statements = 'DO 1')
@@ -25,7 +32,8 @@ RSpec.describe 'the recovery window', type: :cluster do
   # The replay gives the new column other values than the cluster did, so it cannot find the updated row.
   def archive_a_transaction_that_cannot_be_replayed
     archive('CREATE OR REPLACE TABLE t (v INT PRIMARY KEY); INSERT INTO t VALUES (1), (2); ' \
-            'ALTER TABLE t ADD id UUID NOT NULL DEFAULT UUID(), DROP PRIMARY KEY, ADD PRIMARY KEY (id); UPDATE t SET v = 3 WHERE v = 1')
+            'ALTER TABLE t ADD id UUID NOT NULL DEFAULT UUID(), DROP PRIMARY KEY, ADD PRIMARY KEY (id); ' \
+            'UPDATE t SET v = 3 WHERE v = 1')
   end
 
   # Waits until the job has replaced the backup and verified the replacement, and expects it to take no further backup.
@@ -40,14 +48,18 @@ RSpec.describe 'the recovery window', type: :cluster do
     now = listing
     replacement, previous = now['backups']
     expect(previous['name']).to eq(name)
-    expect(now['recovery_window']).to include('backup' => replacement['name'], 'breaks' => [], 'verified_to' => be_a(String))
+    expect(now['recovery_window'])
+      .to include('backup' => replacement['name'], 'breaks' => [], 'verified_to' => be_a(String))
     expect(now['recovery_window']['from']).to be > previous['recoverable_to']
   end
 
   before do
     wait('the first backup to be verified', 120) { backup_status(0).fetch('backups', []).any? { |it| it['verified'] } }
     wait_idle
-    rows(0, 'CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.orders (id INT AUTO_INCREMENT PRIMARY KEY)')
+    rows(
+      0,
+      'CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.orders (id INT AUTO_INCREMENT PRIMARY KEY)'
+    )
   end
 
   it 'takes and verifies one new backup when a segment is deleted' do

@@ -6,7 +6,7 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
   ClusterSpec.with_lab(self, 'repair', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   def old_data_dirs(instance) = monitoring(instance).fetch('quarantined_dirs')
-  def accounts(instance) = rows(instance, "SELECT User, Host FROM mysql.global_priv ORDER BY 1, 2")
+  def accounts(instance) = rows(instance, 'SELECT User, Host FROM mysql.global_priv ORDER BY 1, 2')
   def wait_status_healthy = wait('the status to be Healthy', 120) { ctl(0, 'status').ok? }
 
   def repair(instance)
@@ -29,9 +29,16 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
   it 'restores the accounts that a dump of all databases has emptied on the other members' do
     expected, before = accounts(0), old_data_dirs(1)
     login = "--no-defaults --socket=#{Lab::SOCKET}"
-    without_guards { lab.exec(0, 'sh', '-c', "mariadb-dump #{login} --single-transaction --all-databases >/tmp/all.sql; mariadb #{login} </tmp/all.sql") }
+    without_guards do
+      lab.exec(
+        0, 'sh', '-c',
+        "mariadb-dump #{login} --single-transaction --all-databases >/tmp/all.sql; mariadb #{login} </tmp/all.sql"
+      )
+    end
     wait('the accounts to be gone') { [1, 2].all? { |i| accounts(i).empty? } }
-    wait('the status to name the source') { ctl(0, 'status').then { |status| !status.ok? && status.out.include?('repair --from mysql/0') } }
+    wait('the status to name the source') do
+      ctl(0, 'status').then { |status| !status.ok? && status.out.include?('repair --from mysql/0') }
+    end
 
     lab.restart(1, await: false)
     wait_healthy
@@ -66,10 +73,14 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
 
   it 'keeps the data of a differing member over an IST, and quarantines it before an SST' do
     before = old_data_dirs(2)
-    rows(2, 'SET wsrep_on = OFF, sql_log_bin = OFF; CREATE DATABASE only_here; CREATE TABLE only_here.t (id INT PRIMARY KEY) SELECT 7 AS id')
+    rows(2,
+         'SET wsrep_on = OFF, sql_log_bin = OFF; CREATE DATABASE only_here; ' \
+         'CREATE TABLE only_here.t (id INT PRIMARY KEY) SELECT 7 AS id')
     # A member that has just received an SST has an almost empty gcache.
     write(0, 'before the restart')
-    wait('mysql/2 to know the difference', 120) { observation(2).dig('consistency', 'differences').to_s.include?('only_here') }
+    wait('mysql/2 to know the difference', 120) do
+      observation(2).dig('consistency', 'differences').to_s.include?('only_here')
+    end
     expect(ctl(1, 'repair', '--from', 'mysql/0').out).to include('No difference between mysql/1 and mysql/0 is known')
     lab.restart(2)
     expect([rows(2, 'SHOW DATABASES').flatten, old_data_dirs(2)]).to match([include('only_here'), before])
@@ -79,7 +90,8 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     lab.start(2)
     expect(rows(2, 'SHOW DATABASES').flatten).not_to include('only_here')
     expect(old_data_dirs(2) - before).to match([/data\.quarantined-/])
-    server = %W[mariadbd --no-defaults --user=vcap --bootstrap --innodb-log-file-size=16M --datadir=#{(old_data_dirs(2) - before).first}]
+    server = %W[mariadbd --no-defaults --user=vcap --bootstrap --innodb-log-file-size=16M
+                --datadir=#{(old_data_dirs(2) - before).first}]
     expect(lab.exec(2, *server, stdin: "SELECT * FROM only_here.t INTO OUTFILE '/tmp/kept';\n")).to be_ok
     expect(lab.exec(2, 'cat', '/tmp/kept').out).to eq("7\n")
     wait_status_healthy
@@ -89,7 +101,9 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     before = old_data_dirs(2)
     write(0, 'before the difference')
     rows(1, 'SET wsrep_on = OFF; CREATE DATABASE elsewhere')
-    wait('mysql/2 to know the difference', 120) { observation(2).dig('consistency', 'differences').to_s.include?('elsewhere') }
+    wait('mysql/2 to know the difference', 120) do
+      observation(2).dig('consistency', 'differences').to_s.include?('elsewhere')
+    end
     lab.stop(2)
     wrap_gcaches
     # A sparse file counts with its full size.

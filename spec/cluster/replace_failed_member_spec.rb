@@ -3,11 +3,13 @@
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
-  ClusterSpec.with_lab(self, 'replace', ops: ClusterSpec::DEFAULT, properties: { 'mariadb.drain.unhealthy_peer_timeout' => '5s', 'proxy.drain.delay' => '0s' })
+  ClusterSpec.with_lab(self, 'replace', ops: ClusterSpec::DEFAULT,
+                       properties: { 'mariadb.drain.unhealthy_peer_timeout' => '5s', 'proxy.drain.delay' => '0s' })
 
   # Deploys with the given keys of the members' instance group replaced.
   def deploy_with(update: {}, **group)
-    values = update.transform_keys { |key| "/update/#{key}" }.merge(group.transform_keys { |key| "/instance_groups/name=mysql/#{key}?" })
+    values = update.transform_keys { |key| "/update/#{key}" }
+      .merge(group.transform_keys { |key| "/instance_groups/name=mysql/#{key}?" })
     file = File.join(lab.dir, 'group.yml')
     File.write(file, YAML.dump(values.map { |path, value| { 'type' => 'replace', 'path' => path, 'value' => value } }))
     lab.deploy(ops: ClusterSpec::DEFAULT + [file])
@@ -39,7 +41,8 @@ RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
     lost, placement = lab.members.last, { azs: %w[z1 z2 z2], update: { max_in_flight: 2 } }
     expect_no_bootstrap do
       lab.power_off(lost)
-      expect { deploy_with(**placement) }.to raise_error(Lab::Error, /cannot leave: .*not reachable: #{lost}.*maintenance on MEMBER/)
+      expect { deploy_with(**placement) }
+        .to raise_error(Lab::Error, /cannot leave: .*not reachable: #{lost}.*maintenance on MEMBER/)
       ctl(0, 'maintenance', 'on', lost, '--reason', 'deleted')
       deploy_with(**placement)
     end
@@ -62,7 +65,8 @@ RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
   # The lab's director does not model what a real one does afterwards, so this example is the last.
   it 'refuses a rename with migrated_from at the first member, while the others keep serving' do
     renamed = { azs: azs, migrated_from: [{ 'name' => 'mysql' }], name: 'db' }
-    expect { deploy_with(**renamed) }.to raise_error(Lab::TaskError, /pre-start.*renamed, which is not supported.*Do not deploy/m)
+    expect { deploy_with(**renamed) }
+      .to raise_error(Lab::TaskError, /pre-start.*renamed, which is not supported.*Do not deploy/m)
     write(1, 'after the refusal')
     expect(ctl(1, 'runbook', 'change-topology').text).to include('bosh ignore db/0')
   end

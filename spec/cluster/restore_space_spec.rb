@@ -6,7 +6,8 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'a restore on disks that are more than half full', type: :cluster do
   include BackupHelpers
   properties = BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => '')
-  ClusterSpec.with_lab(self, 'space', rebuild_on_failure: false, ops: Lab::OpsFiles.default('backup'), disk: 1600, properties: properties)
+  ClusterSpec.with_lab(self, 'space', rebuild_on_failure: false, ops: Lab::OpsFiles.default('backup'), disk: 1600,
+                       properties: properties)
 
   it 'ends with all members serving if the backup fits, although a second copy of the current data would not' do
     name = take_backup(2)
@@ -24,19 +25,28 @@ end
 
 RSpec.describe "backups on a member's disk that is short of space", type: :cluster do
   include BackupHelpers
-  ClusterSpec.with_lab(self, 'room', ops: Lab::OpsFiles.default('backup', 'backup-local'), disk: 4000, properties: { 'backup.schedule' => '', 'backup.verify_schedule' => '' })
+  ClusterSpec.with_lab(self, 'room', ops: Lab::OpsFiles.default('backup', 'backup-local'), disk: 4000,
+                       properties: { 'backup.schedule' => '', 'backup.verify_schedule' => '' })
 
   def stored_names = backup(2, 'list').out.scan(/\d{8}T\d{6}Z-mysql-2/).uniq.sort
 
   # The job keeps 5 % of the disk free.
-  def with_room(mib, &) = Lab::Stalls.new(lab).full_disk(2, free_kib: (lab.exec(2, 'df', '-k', '--output=size', '/var/vcap/store').out[/\d+$/].to_i / 20) + (mib << 10), &)
+  def with_room(mib, &)
+    Lab::Stalls.new(lab).full_disk(
+      2, free_kib: (lab.exec(2, 'df', '-k', '--output=size', '/var/vcap/store').out[/\d+$/].to_i / 20) + (mib << 10), &
+    )
+  end
 
   it 'displace older ones except the last verified, and are refused if that is not enough' do
-    rows(2, 'CREATE DATABASE bulk; CREATE TABLE bulk.t (id INT PRIMARY KEY, content BLOB) SELECT seq AS id, RANDOM_BYTES(1000) AS content FROM bulk.seq_1_to_30000')
+    rows(2,
+         'CREATE DATABASE bulk; CREATE TABLE bulk.t (id INT PRIMARY KEY, content BLOB) SELECT seq AS id, ' \
+         'RANDOM_BYTES(1000) AS content FROM bulk.seq_1_to_30000')
     verified = take_backup(2)
     expect_success(backup(2, 'verify'))
     second = take_backup(2)
-    with_room(20) { expect(status_and_error(backup(2, 'take'))).to match([1, /the backup needs about .* has room for/]) }
+    with_room(20) do
+      expect(status_and_error(backup(2, 'take'))).to match([1, /the backup needs about .* has room for/])
+    end
     expect(stored_names).to eq([verified, second])
     take_backup(2)
     # One makes room for the new backup, and another for its verification.

@@ -9,7 +9,8 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :
   it 'rejects a timeout without a unit before it stops any member' do
     valid = lab.properties
     pids = lab.members.map { |i| lab.mariadbd(i) }
-    expect { lab.deploy(properties: valid.merge('mariadb.stop_timeout' => 300)) }.to raise_error(/stop_timeout: expected a duration .* found 300\. Example: 240s/)
+    expect { lab.deploy(properties: valid.merge('mariadb.stop_timeout' => 300)) }
+      .to raise_error(/stop_timeout: expected a duration .* found 300\. Example: 240s/)
     expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(pids).and all(be_truthy)
     lab.deploy(properties: valid)
     expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(pids)
@@ -44,16 +45,21 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :
   end
 
   it 'interrupts mariadb-upgrade when it deadlocks with a DROP DATABASE on another member and blocks all writes' do
-    client = '/var/vcap/packages/mariadb/bin/mariadb --no-defaults --socket=/var/vcap/sys/run/mariadb/mysqld.sock --user=vcap'
+    client =
+      '/var/vcap/packages/mariadb/bin/mariadb --no-defaults --socket=/var/vcap/sys/run/mariadb/mysqld.sock --user=vcap'
     rows(0, 'CREATE DATABASE passing')
     lab.exec(1, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}")
     supervisor_log = Lab::LogTail.new(lab.vm(1), Lab::LogTail::SUPERVISOR)
     # The real upgrade locks mysql.proc for milliseconds. Here its first attempt keeps the lock until it is killed.
-    keep_lock = "mkdir /tmp/first-upgrade && { echo 'SET wsrep_on = OFF; LOCK TABLES mysql.proc WRITE;'; sleep infinity; } | #{client}"
+    keep_lock = "mkdir /tmp/first-upgrade && { echo 'SET wsrep_on = OFF; LOCK TABLES mysql.proc WRITE;'; " \
+                "sleep infinity; } | #{client}"
     without_outage('an upgrade during concurrent DDL') do
       with_program_wrapper(1, 'mariadb-upgrade', keep_lock) do
         lab.exec(1, 'pkill', '-KILL', '-x', 'galera-start')
-        wait('the upgrade to lock mysql.proc') { rows(1, "SHOW OPEN TABLES FROM mysql WHERE `Table` = 'proc' AND In_use > 0").any? && lab.exec(1, 'test', '-d', '/tmp/first-upgrade').ok? }
+        wait('the upgrade to lock mysql.proc') do
+          rows(1, "SHOW OPEN TABLES FROM mysql WHERE `Table` = 'proc' AND In_use > 0").any? &&
+            lab.exec(1, 'test', '-d', '/tmp/first-upgrade').ok?
+        end
         rows(0, 'DROP DATABASE passing')
         events = +''
         wait('the upgrade to finish') { (events << supervisor_log.read).include?('upgrade.done') }
@@ -79,7 +85,8 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :
     pids = lab.members.map { |i| lab.mariadbd(i) }
     without_outage('supervisors and agents replaced') do
       lab.members.each do |i|
-        lab.exec(i, 'sh', '-c', 'cd /var/vcap/packages/mariadb-galera/bin && cp mariadb-galera .next && mv .next mariadb-galera')
+        lab.exec(i, 'sh', '-c',
+                 'cd /var/vcap/packages/mariadb-galera/bin && cp mariadb-galera .next && mv .next mariadb-galera')
         lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start|galera-agent')
         wait('the supervisor to have adopted mariadbd') { supervisor(i)&.dig('child', 'start_mode') == 'adopted' }
         wait('the agent to be back') { http(i, '/', auth: false).first == 200 }
@@ -99,7 +106,9 @@ RSpec.describe 'scaling under load', :aggregate_failures, type: :cluster do
     expect(log(0)).to include('LastToLeave')
     without_outage('3 to 5') { lab.deploy(nodes: 5) }
     expect(lab.members.map { |i| wsrep(i, 'cluster_size') }).to eq(%w[5 5 5 5 5])
-    without_outage('a rolling update of 5') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 55)) }
+    without_outage('a rolling update of 5') do
+      lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 55))
+    end
     with_client_load('all 5 are killed') { crash_and_bootstrap }
     without_outage('5 to 3') { lab.deploy(nodes: 3) }
   end

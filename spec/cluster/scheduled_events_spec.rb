@@ -5,18 +5,26 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'scheduled events', type: :cluster do
   include BackupHelpers
 
-  properties = BackupHelpers::SHARE.merge('mariadb.event_scheduler' => true, 'backup.schedule' => '', 'backup.verify_schedule' => '')
+  properties = BackupHelpers::SHARE.merge('mariadb.event_scheduler' => true, 'backup.schedule' => '',
+                                          'backup.verify_schedule' => '')
   ClusterSpec.with_lab(self, 'events', ops: BackupHelpers::OPS, properties: properties, rebuild_on_failure: false)
 
-  def enabled_on(name) = lab.members.select { |i| value(i, "SELECT status FROM mysql.event WHERE name = '#{name}'") == 'ENABLED' }
-  def recorded(name) = lab.sql(1, "SELECT enabled FROM mariadb_galera.scheduled_events WHERE name = '#{name}'").out.strip
+  def enabled_on(name)
+    lab.members.select { |i| value(i, "SELECT status FROM mysql.event WHERE name = '#{name}'") == 'ENABLED' }
+  end
+
+  def recorded(name)
+    lab.sql(1, "SELECT enabled FROM mariadb_galera.scheduled_events WHERE name = '#{name}'").out.strip
+  end
 
   # Waits for four more runs, and expects that no occurrence has ever run twice.
   def expect_single_runs(members = lab.members)
     runs = -> { rows(members.last, 'SELECT slot, node FROM shop.runs') }
     before = runs.call.size
     wait('the event to run') { runs.call.size >= before + 4 }
-    nodes_by_slot = runs.call.group_by { |slot, _| Integer(slot) }.transform_values { |slot_runs| slot_runs.map(&:last) }
+    nodes_by_slot = runs.call
+      .group_by { |slot, _| Integer(slot) }
+      .transform_values { |slot_runs| slot_runs.map(&:last) }
     # A delayed run leaves its own slot empty, and shares a slot with the same member's next run.
     is_delayed = ->(slot, nodes) { nodes == [nodes.first] * 2 && !nodes_by_slot.key?(slot - 1) }
     expect(nodes_by_slot.reject { |slot, nodes| nodes.one? || is_delayed.call(slot, nodes) }).to eq({})
@@ -35,7 +43,8 @@ RSpec.describe 'scheduled events', type: :cluster do
   end
 
   it 'keeps running an event after the member that runs it loses its disk, and keeps a disabled event disabled' do
-    definition = 'SELECT definer, modified, sql_mode, character_set_client, collation_connection FROM mysql.event ORDER BY name'
+    definition =
+      'SELECT definer, modified, sql_mode, character_set_client, collation_connection FROM mysql.event ORDER BY name'
     original = rows(0, definition)
     lab.recreate(enabled_on('tick').first, lose_disk: true)
     wait_healthy
@@ -64,14 +73,17 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect_single_runs(lab.members - [runner])
     lab.heal
     wait_healthy
-    wait('the returning member to disable the event') { enabled_on('tick').then { |members| members.one? && members != [runner] } }
+    wait('the returning member to disable the event') do
+      enabled_on('tick').then { |members| members.one? && members != [runner] }
+    end
     expect(value(runner, 'SELECT @@event_scheduler')).to eq('OFF')
   end
 
   it 'resumes an event after a restore from a member that did not run it' do
     other = (lab.members - enabled_on('tick')).first
     name = take_backup(other)
-    expect(expect_success(backup(other, *command_from_plan(backup(other, 'restore', name)))).text).not_to include('disabled in the restored data')
+    expect(expect_success(backup(other, *command_from_plan(backup(other, 'restore', name)))).text)
+      .not_to include('disabled in the restored data')
     wait_healthy
     expect_single_runs
     expect([enabled_on('tick').size, enabled_on('paused')]).to eq([1, []])

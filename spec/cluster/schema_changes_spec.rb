@@ -53,36 +53,51 @@ RSpec.describe 'schema changes and imports', type: :cluster do
 
     rows(0, 'CREATE DATABASE scratch')
     %w[orders order_items].each do |table|
-      rows(0, "CREATE TABLE shop.#{table} (id INT PRIMARY KEY); CREATE TABLE scratch.#{table} LIKE shop.#{table}; INSERT INTO scratch.#{table} VALUES (1)")
+      rows(0,
+           "CREATE TABLE shop.#{table} (id INT PRIMARY KEY); CREATE TABLE scratch.#{table} LIKE shop.#{table}; " \
+           "INSERT INTO scratch.#{table} VALUES (1)")
     end
     rows(0, guide('Undo a mistaken DELETE', page: 'how-to/back-up/one-table.md').join)
 
-    rows(0, "ALTER TABLE shop.orders ADD status TEXT DEFAULT 'cancelled'; ALTER TABLE scratch.orders ADD status TEXT DEFAULT 'paid'")
+    rows(0,
+         "ALTER TABLE shop.orders ADD status TEXT DEFAULT 'cancelled'; " \
+         "ALTER TABLE scratch.orders ADD status TEXT DEFAULT 'paid'")
     rows(0, guide('Undo a mistaken UPDATE', page: 'how-to/back-up/one-table.md').join)
     expect(value(0, 'SELECT status FROM shop.orders')).to eq('paid')
     rows(0, 'ALTER TABLE shop.orders DROP status')
 
-    rows(2, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7; ALTER TABLE shop.orders ADD shifted INT FIRST')
+    rows(2,
+         'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7; ' \
+         'ALTER TABLE shop.orders ADD shifted INT FIRST')
     rows(0, 'CREATE TABLE shop.orders_new (id INT PRIMARY KEY)')
     rows(0, guide('Rebuild one table', page: 'how-to/operate/repair-a-member.md').join)
 
     expect_identical_members
     counts = %w[keyed_log log visits_a visits_b visits_c orders].map { |table| "(SELECT COUNT(*) FROM shop.#{table})" }
-    expect(rows(2, "SELECT #{counts.join(', ')}, (SELECT COUNT(DISTINCT token) FROM shop.customers)")).to eq([%w[2 2 2 2 2 1 2]])
+    expect(rows(2, "SELECT #{counts.join(', ')}, (SELECT COUNT(DISTINCT token) FROM shop.customers)"))
+      .to eq([%w[2 2 2 2 2 1 2]])
   end
 
   it "keeps the members identical with the user guide's import" do
-    rows(0, 'USE shop; CREATE TABLE items (id INT AUTO_INCREMENT PRIMARY KEY, n INT); INSERT INTO items (n) SELECT seq FROM seq_1_to_500; ' \
-            'CREATE VIEW large AS SELECT * FROM items WHERE n > 9; CREATE FUNCTION one() RETURNS INT DETERMINISTIC RETURN 1; ' \
+    rows(0,
+         'USE shop; CREATE TABLE items (id INT AUTO_INCREMENT PRIMARY KEY, n INT); ' \
+         'INSERT INTO items (n) SELECT seq FROM seq_1_to_500; ' \
+            'CREATE VIEW large AS SELECT * FROM items WHERE n > 9; ' \
+            'CREATE FUNCTION one() RETURNS INT DETERMINISTIC RETURN 1; ' \
             'CREATE TRIGGER twice BEFORE INSERT ON items FOR EACH ROW SET NEW.n = 2 * NEW.n; ' \
             'CREATE EVENT clean ON SCHEDULE EVERY 1 DAY DO DELETE FROM items WHERE n < 0')
     dump, extract, engines, strip_definers, load, compare = guide('Import a dump', language: 'sh')
     shell = lambda do |command|
       path = '/var/vcap/packages/mariadb-galera/bin:/var/vcap/packages/mariadb/bin'
-      lab.exec(0, 'bash', '-c', "cd /var/vcap/data; PATH=#{path}:$PATH; export MYSQL_UNIX_PORT=/var/vcap/sys/run/mariadb/mysqld.sock; #{command}", limit: 180)
+      lab.exec(0, 'bash', '-c',
+               "cd /var/vcap/data; PATH=#{path}:$PATH; export MYSQL_UNIX_PORT=/var/vcap/sys/run/mariadb/mysqld.sock; " \
+               "#{command}",
+               limit: 180)
     end
     expect(shell.(dump.sub('mariadb-dump', 'mariadb-dump --no-defaults'))).to be_ok
-    expect(shell.("mariadb-dump --no-defaults --single-transaction --routines --events --all-databases >all.sql; #{extract}")).to be_ok
+    expect(shell.(
+             "mariadb-dump --no-defaults --single-transaction --routines --events --all-databases >all.sql; #{extract}"
+           )).to be_ok
     expect(shell.('grep -e ^USE -e mariadb_galera shop.sql | sort -u').out).to eq("USE `shop`;\n")
     rows(0, 'DROP DATABASE shop')
     expect(shell.(engines).text).to be_empty
@@ -104,15 +119,21 @@ RSpec.describe 'schema changes and imports', type: :cluster do
       # https://github.com/Cacti/cacti/issues/725
       'converted' => ['MEMORY', 'ALTER TABLE converted ENGINE=InnoDB'],
       # https://github.com/mariadb-corporation/mysql-wsrep/issues/15
-      'procedure_rows' => ['MyISAM', 'TRUNCATE procedure_rows; CREATE PROCEDURE fill(i INT) INSERT INTO procedure_rows VALUES (i); CALL fill(1)']
+      'procedure_rows' => [
+        'MyISAM',
+        'TRUNCATE procedure_rows; CREATE PROCEDURE fill(i INT) INSERT INTO procedure_rows VALUES (i); CALL fill(1)'
+      ]
     }
     statements.each do |table, (engine, statement)|
-      rows(0, "USE shop; CREATE TABLE #{table} (id INT PRIMARY KEY) ENGINE=#{engine}; INSERT INTO #{table} VALUES (1), (2); #{statement}")
+      rows(0,
+           "USE shop; CREATE TABLE #{table} (id INT PRIMARY KEY) ENGINE=#{engine}; " \
+           "INSERT INTO #{table} VALUES (1), (2); #{statement}")
     end
 
     expect(check_data).not_to be_ok
     known = read_state(1, 'differences').fetch('differences')
-    expect(known.map { |difference| difference['object'] }).to match_array(['numbered', *statements.keys].map { |table| "table shop.#{table}" })
+    expect(known.map { |difference| difference['object'] })
+      .to match_array(['numbered', *statements.keys].map { |table| "table shop.#{table}" })
     wait('status to report the difference') { status_text.include?('MembersDiffer') }
 
     rows(0, 'DROP DATABASE shop')
@@ -124,11 +145,15 @@ RSpec.describe 'schema changes and imports', type: :cluster do
   it 'detects definitions that differ after statements from public bug reports' do
     rows(0, 'CREATE USER clerk; CREATE TABLE shop.prices (id INT PRIMARY KEY)')
     # https://github.com/phpmyadmin/phpmyadmin/pull/13737 and https://github.com/dbeaver/dbeaver/issues/3549
-    rows(0, "UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', PASSWORD('new')) WHERE User = 'clerk'; FLUSH PRIVILEGES")
+    rows(0,
+         "UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', PASSWORD('new')) " \
+         "WHERE User = 'clerk'; FLUSH PRIVILEGES")
     # DDL is replicated without its session variables, as in https://github.com/percona/percona-xtradb-cluster/pull/2366
     rows(0, "SET time_zone = '+05:00'; ALTER TABLE shop.prices ADD since TIMESTAMP DEFAULT '2020-01-01 12:00:00'")
 
-    wait('status to name the account and the table') { status_text.then { |text| %w[MembersDiffer clerk shop.prices].all? { |word| text.include?(word) } } }
+    wait('status to name the account and the table') do
+      status_text.then { |text| %w[MembersDiffer clerk shop.prices].all? { |word| text.include?(word) } }
+    end
     rows(0, 'DROP USER clerk; DROP TABLE shop.prices')
     expect_identical_members
   end

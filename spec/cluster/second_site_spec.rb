@@ -32,12 +32,14 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
   # Each lab has its own network. This makes the source's host name lead from the replica to a proxy of the source.
   def link_sites
     forward = save('forward', "exec ip netns exec #{lab.client_namespace} socat - TCP:#{lab.address('proxy/0')}:3306")
-    @link = spawn('ip', 'netns', 'exec', replica.client_namespace, 'socat', 'TCP-LISTEN:3306,fork', "EXEC:sh #{forward}", pgroup: true, err: File::NULL)
+    @link = spawn('ip', 'netns', 'exec', replica.client_namespace, 'socat', 'TCP-LISTEN:3306,fork',
+                  "EXEC:sh #{forward}", pgroup: true, err: File::NULL)
     publish_source_name
   end
 
   def publish_source_name
-    File.write(replica.vm(0).path('/etc/hosts'), "#{Lab::Network.address(Lab::CLIENT_HOST)} sql.mariadb-galera.internal\n", mode: 'a')
+    File.write(replica.vm(0).path('/etc/hosts'),
+               "#{Lab::Network.address(Lab::CLIENT_HOST)} sql.mariadb-galera.internal\n", mode: 'a')
   end
 
   before(:context) do
@@ -46,9 +48,11 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     ops = [*Lab::OpsFiles.default('backup', 'backup-binlogs'), save('source.yml', blocks('Prepare the source').join),
            save('capture.yml', capture_blocks('Prepare the cluster').join)]
     user = ClusterSpec::CLIENT_PROPERTIES.dig('mariadb.seeded_users', 'client')
-    properties = BackupHelpers::SHARE.merge('mariadb.seeded_databases' => ['ledger'], 'mariadb.seeded_users.client' => user)
+    properties = BackupHelpers::SHARE.merge('mariadb.seeded_databases' => ['ledger'],
+                                            'mariadb.seeded_users.client' => user)
     lab.up(ops: ops, properties: properties)
-    manifest = File.read("#{RELEASE_DIR}/templates/deployment.yml").sub(/^name: .*/, 'name: second').gsub('mariadb-galera.internal', 'second.internal')
+    manifest = File.read("#{RELEASE_DIR}/templates/deployment.yml").sub(/^name: .*/, 'name: second')
+      .gsub('mariadb-galera.internal', 'second.internal')
     replica.up(manifest: save('second.yml', manifest), properties: properties,
                ops: [*ops, *Lab::OpsFiles.named('single-node'), save('replica.yml', blocks('Deploy the replica').join)])
     link_sites
@@ -74,7 +78,9 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     plan, read_only, start = blocks('Seed the replica')
     key = lab.variable('backup_authentication_key')
     # The replica's own first backup and its verification exclude a restore.
-    wait('the replica to verify its backup', 240) { JSON.parse(on_replica('galera-ctl backup list --json')).dig('backups', -1, 'verification', 'passed') }
+    wait('the replica to verify its backup', 240) do
+      JSON.parse(on_replica('galera-ctl backup list --json')).dig('backups', -1, 'verification', 'passed')
+    end
     restore = on_replica(plan, stdin: key)[/^  (galera-ctl backup restore .*)/m, 1]
     position = on_replica(restore, stdin: key).lines.last[/\d+-\d+-\d+/]
     on_replica(read_only)
@@ -82,7 +88,8 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     on_replica('galera-ctl sql', stdin: start.sub('POSITION', position).sub('SECRET', lab.variable('replica_password')))
     wait_replicated
     expect(replica_status).to match(/IO_Running: Yes.*SQL_Running: Yes.*Seconds_Behind_Master: \d/m)
-    expect(replica.exec(0, *%W[mariadb --no-defaults --socket=#{Lab::SOCKET} -uclient -psecret ledger -e], 'DELETE FROM entries').err).to include('ERROR 1290')
+    expect(replica.exec(0, *%W[mariadb --no-defaults --socket=#{Lab::SOCKET} -uclient -psecret ledger -e],
+                        'DELETE FROM entries').err).to include('ERROR 1290')
   end
 
   it 'follows switchovers, local writes, a schema change, an SST, and a new VM of its own' do
@@ -118,21 +125,26 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     write(current_writer, 'before the switchover')
     switch_to('mysql/1')
     write(current_writer, 'after the switchover')
-    command = capture_blocks('Configure the tool').join.sub('POSITION', position).sub(' -p ', " -p#{lab.variable('capture_password')} ")
+    command = capture_blocks('Configure the tool').join.sub('POSITION', position).sub(
+      ' -p ', " -p#{lab.variable('capture_password')} "
+    )
     events = shell(lab, "cd /var/vcap/data; #{command.chomp} --print-table-metadata").scrub
-    expect(events.scan(/@1='(.* the (?:switchover|backup))'/).flatten).to eq(['before the switchover', 'after the switchover'])
+    expect(events.scan(/@1='(.* the (?:switchover|backup))'/).flatten)
+      .to eq(['before the switchover', 'after the switchover'])
     expect(events).to include('`note`')
   end
 
   it 'takes over under load without losing a row, and then grows and is backed up' do
     stop_writes, await, promote = blocks('Cut over')
-    final, *differing = lab.members.map { |member| lab.exec(member, 'sh', '-c', stop_writes).out[/Final GTID: (\S+)/, 1] }.uniq
+    final, *differing = lab.members
+      .map { |member| lab.exec(member, 'sh', '-c', stop_writes).out[/Final GTID: (\S+)/, 1] }.uniq
     expect([final, differing]).to match([/\A0-1-\d+\z/, []])
     expect(on_replica(await.sub('POSITION', final))[/-?\d+/]).to eq('0')
     on_replica(promote)
     expect([replica_rows, ledger - replica_rows]).to eq([ledger_rows(0), []])
 
-    Lab::Connection.new(replica, replica.address('proxy/0'), user: 'client', password: 'secret', timeout: 30).then do |session|
+    Lab::Connection.new(replica, replica.address('proxy/0'), user: 'client', password: 'secret', timeout: 30)
+      .then do |session|
       session.query("INSERT INTO ledger.entries VALUES ('at the second site')")
       session.close
     end
@@ -142,6 +154,8 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     replica.deploy(ops: replica.ops[..-3])
     on_replica('galera-ctl switchover mysql/2')
     on_replica('galera-ctl check-data')
-    wait('a backup that can be verified', 180) { replica.exec(0, 'sh', '-c', 'galera-ctl backup take && galera-ctl backup verify', limit: 240).ok? }
+    wait('a backup that can be verified', 180) do
+      replica.exec(0, 'sh', '-c', 'galera-ctl backup take && galera-ctl backup verify', limit: 240).ok?
+    end
   end
 end

@@ -5,11 +5,15 @@ require_relative 'support/cluster_helpers'
 # Users that the manifest creates, changes and removes, and the logs of their activity.
 RSpec.describe 'seeded users', type: :cluster do
   reader = { 'role' => 'reader', 'password' => 'the first secret', 'max_connections' => 2 }
-  users = { 'metrics' => reader, 'login' => { 'role' => 'minimal', 'password' => 'x' }, 'former' => { 'role' => 'admin', 'password' => 'x' } }
-  log_everything = { 'general_log' => 1, 'general_log_file' => '/var/vcap/sys/log/mariadb/general.txt', 'slow_query_log' => 1,
-                 'slow_query_log_file' => '/var/vcap/sys/log/mariadb/slow.txt', 'long_query_time' => 0 }
-  databases = ['a', { 'name' => 'b', 'collation' => 'utf8mb4_bin' }, { 'name' => 'c', 'character_set' => 'latin1', 'collation' => 'latin1_swedish_ci' }]
-  properties = { 'mariadb.seeded_users' => users, 'mariadb.seeded_databases' => databases, 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } }
+  users = { 'metrics' => reader, 'login' => { 'role' => 'minimal', 'password' => 'x' },
+            'former' => { 'role' => 'admin', 'password' => 'x' } }
+  log_everything = { 'general_log' => 1, 'general_log_file' => '/var/vcap/sys/log/mariadb/general.txt',
+                     'slow_query_log' => 1,
+                     'slow_query_log_file' => '/var/vcap/sys/log/mariadb/slow.txt', 'long_query_time' => 0 }
+  databases = ['a', { 'name' => 'b', 'collation' => 'utf8mb4_bin' },
+               { 'name' => 'c', 'character_set' => 'latin1', 'collation' => 'latin1_swedish_ci' }]
+  properties = { 'mariadb.seeded_users' => users, 'mariadb.seeded_databases' => databases,
+                 'mariadb.additional_my_cnf' => { 'mysqld' => log_everything } }
   ClusterSpec.with_lab(self, 'seed', nodes: 2, ops: ClusterSpec::MINIMAL, properties: properties)
 
   def sql_as(user, password, statement, on: 0)
@@ -22,22 +26,27 @@ RSpec.describe 'seeded users', type: :cluster do
   end
 
   it 'have exactly the privileges of their role' do
-    expect(sql_as('metrics', 'the first secret', 'SELECT COUNT(*) > 0 FROM mysql.global_priv; SHOW PROCESSLIST; SHOW BINLOG STATUS').status).to eq(0)
+    expect(sql_as('metrics', 'the first secret',
+                  'SELECT COUNT(*) > 0 FROM mysql.global_priv; SHOW PROCESSLIST; SHOW BINLOG STATUS').status).to eq(0)
     expect(sql_as('metrics', 'the first secret', 'CREATE DATABASE mine').err).to include('ERROR 1044')
-    expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'")).to eq('2')
+    expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'"))
+      .to eq('2')
     expect(sql_as('login', 'x', 'CREATE DATABASE mine').err).to include('ERROR 1044')
     expect(sql_as('former', 'x', 'CREATE DATABASE theirs').status).to eq(0)
   end
 
   it 'are changed and removed by a deploy, and appear in the audit log when it is enabled' do
-    lab.deploy(properties: { 'mariadb.seeded_users' => { 'metrics' => reader.merge('password' => 'the second secret', 'max_connections' => 5) },
+    lab.deploy(properties: { 'mariadb.seeded_users' => {
+                               'metrics' => reader.merge('password' => 'the second secret', 'max_connections' => 5)
+                             },
                              'mariadb.removed_users' => %w[former nobody], 'mariadb.audit_log.enabled' => true,
                              'mariadb.audit_log.events' => %w[CONNECT QUERY_DDL] })
     wait_healthy
     wait('the new password to work') { sql_as('metrics', 'the second secret', 'SELECT 1').ok? }
     expect(sql_as('metrics', 'the first secret', 'SELECT 1').err).to include('ERROR 1045')
     expect(sql_as('former', 'x', 'SELECT 1').err).to include('ERROR 1045')
-    expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'")).to eq('5')
+    expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'"))
+      .to eq('5')
     # A user that is merely dropped from the manifest stays unchanged.
     expect(sql_as('login', 'x', 'SELECT 1').status).to eq(0)
     expect(log(0)).to match(/seeded=".*removed user former@%/)
@@ -78,7 +87,11 @@ RSpec.describe 'seeded users', type: :cluster do
   end
 
   it 'are updated by a single session that waits for running DDL' do
-    sessions = ->(pattern) { value(0, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE '#{pattern}' AND ID <> CONNECTION_ID()").to_i }
+    sessions = lambda do |pattern|
+      value(
+        0, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE '#{pattern}' AND ID <> CONNECTION_ID()"
+      ).to_i
+    end
     lab.sql(0, 'CREATE DATABASE x; CREATE TABLE x.locked (a INT PRIMARY KEY)')
     locks = Thread.new { lab.sql(0, 'LOCK TABLES x.locked READ; SELECT SLEEP(60)', limit: 90) }
     wait('the lock to be taken') { sessions['SELECT SLEEP%'] == 1 }
@@ -89,7 +102,9 @@ RSpec.describe 'seeded users', type: :cluster do
     wanted['users'].find { |user| user['name'] == 'metrics' }['password'] = 'the fourth secret'
     lab.exec(0, 'sh', '-c', "cat >#{seeds}", stdin: JSON.dump(wanted))
     lab.exec(0, 'pkill', '-KILL', '-x', 'galera-start')
-    wait('galera-start to report the wait') { supervisor(0)&.fetch('pending_post_sync', nil).to_s.include?('may wait for a running DDL') }
+    wait('galera-start to report the wait') do
+      supervisor(0)&.fetch('pending_post_sync', nil).to_s.include?('may wait for a running DDL')
+    end
     max_sessions = 0
     wait('the lock to be released', 120) { max_sessions = [max_sessions, sessions['%metrics%']].max and !locks.alive? }
     expect(max_sessions).to eq(1)
@@ -108,7 +123,8 @@ RSpec.describe 'seeded users', type: :cluster do
   it 'cannot inject lines into the error log, which the supervisor parses, through a failed login' do
     before = log(0, 'mariadb/mariadb.err.log')
     name = "nobody\nStarting MariaDB 10 as process 7\nWSREP: start_prim is enabled"
-    refused = lab.exec(0, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'mariadb', '--no-defaults', '--protocol=tcp', '--host=127.0.0.1', "--user=#{name}", '-e', 'SELECT 1')
+    refused = lab.exec(0, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'mariadb', '--no-defaults',
+                       '--protocol=tcp', '--host=127.0.0.1', "--user=#{name}", '-e', 'SELECT 1')
     expect(refused.err).to include('Access denied')
     expect(log(0, 'mariadb/mariadb.err.log').delete_prefix(before)).not_to match(/nobody|start_prim|Access denied/)
   end

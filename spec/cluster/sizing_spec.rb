@@ -12,7 +12,10 @@ RSpec.describe 'the default sizes', type: :cluster do
 
   def write_mib(mib)
     rows(writer = current_writer, 'CREATE TABLE IF NOT EXISTS ledger.bulk (id INT PRIMARY KEY, content LONGBLOB)')
-    (mib / 10).times { rows(writer, "INSERT INTO ledger.bulk SELECT seq, REPEAT('x', 1 << 20) FROM ledger.seq_1_to_5; DELETE FROM ledger.bulk") }
+    (mib / 10).times do
+      rows(writer,
+           "INSERT INTO ledger.bulk SELECT seq, REPEAT('x', 1 << 20) FROM ledger.seq_1_to_5; DELETE FROM ledger.bulk")
+    end
   end
 
   it 'let one proxy fill the writer, which still hands over its role' do
@@ -28,18 +31,22 @@ RSpec.describe 'the default sizes', type: :cluster do
     joiner = (lab.members - [current_writer]).last
     lab.stop(joiner)
     expect(lab.exec(joiner, 'rm', '-r', '/var/vcap/store/mariadb')).to be_ok
-    (lab.members - [joiner]).each { |donor| expect { 130.times { connect(donor) } }.to raise_error(Lab::Connection::Lost, /1040/) }
+    (lab.members - [joiner]).each do |donor|
+      expect { 130.times { connect(donor) } }.to raise_error(Lab::Connection::Lost, /1040/)
+    end
     expect { lab.start(joiner) }.to change { sst_counts.sum }.by(1)
   end
 
   it 'grow with the VM and the disk in a rolling deploy' do
     write_mib(160)
-    expect { without_outage('larger VMs') { lab.deploy(memory: 1024, disk: 4000, recreate: true) } }.not_to(change { sst_counts })
+    expect { without_outage('larger VMs') { lab.deploy(memory: 1024, disk: 4000, recreate: true) } }
+      .not_to(change { sst_counts })
     wait_sizes('buffer pool 512 MiB, redo log 128 MiB, gcache 200 MiB, 256 connections')
   end
 
   it 'yield to properties, and shrink without an SST' do
-    sizes = { 'innodb_buffer_pool_size' => '64M', 'innodb_log_file_size' => '32M', 'gcache_size' => '16M', 'max_connections' => 70,
+    sizes = { 'innodb_buffer_pool_size' => '64M', 'innodb_log_file_size' => '32M', 'gcache_size' => '16M',
+              'max_connections' => 70,
               'additional_my_cnf.mysqld.table_open_cache' => 500 }
     properties = lab.properties.merge(sizes.transform_keys { |name| "mariadb.#{name}" })
     expect { without_outage('smaller sizes') { lab.deploy(properties: properties) } }.not_to(change { sst_counts })

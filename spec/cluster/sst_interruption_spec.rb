@@ -6,10 +6,12 @@ require_relative 'support/cluster_helpers'
 
 RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Long enough for every healthy transfer, and short enough to wait for.
-  ClusterSpec.with_lab(self, 'sst', ops: ClusterSpec::DEFAULT, properties: { 'mariadb.stall_timeout_overrides.join' => '45s' })
+  ClusterSpec.with_lab(self, 'sst', ops: ClusterSpec::DEFAULT,
+                       properties: { 'mariadb.stall_timeout_overrides.join' => '45s' })
 
   after do |example|
     next if example.exception
+
     start_all
     wait_healthy(limit: 240)
     expect_nothing_lost
@@ -36,7 +38,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Starts an SST to mysql/2 that cannot finish while the block runs. Yields the donor.
   def during_sst_to_mysql2 = with_copy_held { yield start_sst_to_mysql2 }
 
-  # Holds the donor script that the block starts on one of the `candidates`. Returns the donor and a lambda that releases it.
+  # Holds the donor script that the block starts on one of the `candidates`. Returns the donor and a lambda that
+  # releases it.
   def hold_donor_script(candidates, &start_transfer)
     flag = "/tmp/release-#{SecureRandom.hex(4)}"
     source = with_program_wrappers(candidates, 'wsrep_sst_mariabackup', "until [ -e #{flag} ]; do sleep 0.2; done") do
@@ -77,7 +80,9 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait_healthy(limit: 240)
     expect(log(2)).to include('the previous SST was interrupted and will be retried')
     wait('all SST scripts to exit') { lab.members.all? { |i| scripts(i).empty? } }
-    measured = wait('the SST to be measured') { monitoring(2).dig('journal_stats', 'recent_events').find { |it| it['event'] == 'sst.measured' } }
+    measured = wait('the SST to be measured') do
+      monitoring(2).dig('journal_stats', 'recent_events').find { |it| it['event'] == 'sst.measured' }
+    end
     expect(measured['details']).to include('seconds' => be >= 5)
   end
 
@@ -110,10 +115,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     [0, 1].each { |i| rows(i, ConcurrentDdl::FLUSH) }
     source = with_backup_stream_held([0, 1], ConcurrentDdl::MOVED_FILE) do |held|
       start_sst_to_mysql2
-      wait('the donor to stream the table') { held.call.first }.tap { |i| without_guards([0, 1]) { rows(i, ConcurrentDdl::DURING_COPY) } }
+      wait('the donor to stream the table') { held.call.first }.tap do |i|
+        without_guards([0, 1]) { rows(i, ConcurrentDdl::DURING_COPY) }
+      end
     end
     wait_healthy(limit: 240)
-    expect(lab.exec(source, 'cat', data_path(nil, 'mariabackup.backup.log')).out).to include(ConcurrentDdl::MOVED_LOG_TEXT)
+    expect(lab.exec(source, 'cat', data_path(nil, 'mariabackup.backup.log')).out)
+      .to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect(rows(2, ConcurrentDdl::QUERY).flatten).to eq(ConcurrentDdl::EXPECTED)
     expect(wait('the agent of mysql/2') { observation(2)['missing_tables'] }).to eq([])
     rows(0, ConcurrentDdl::CLEANUP)
@@ -141,8 +149,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.heal
   end
 
-  # A view change during its own IST makes mysql/0 send JOIN twice. Galera then repeats that JOIN at the first view change of
-  # the member's next donation, which makes the donor Synced while its script still runs.
+  # A view change during its own IST makes mysql/0 send JOIN twice. Galera then repeats that JOIN at the first view
+  # change of the member's next donation, which makes the donor Synced while its script still runs.
   # Covers: T8
   it 'is aborted by a donor that Galera has made Synced before its script ended' do
     lab.stop(0)
@@ -150,7 +158,10 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     source, release = hold_donor_script([1, 2]) { lab.start(0, await: false) }
     other = ([1, 2] - [source]).first
     # Applying these rows delays the second JOIN until the first has been delivered.
-    rows(source, 'CREATE TABLE ledger.queued (a INT PRIMARY KEY); INSERT INTO ledger.queued SELECT seq FROM ledger.seq_1_to_20000')
+    rows(
+      source,
+      'CREATE TABLE ledger.queued (a INT PRIMARY KEY); INSERT INTO ledger.queued SELECT seq FROM ledger.seq_1_to_20000'
+    )
     lab.stop(other, skip_drain: true)
     release.call
     wait('mysql/0 to join') { synced?(0) }
@@ -165,8 +176,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.heal
   end
 
-  # A donor sends nothing until it has applied all earlier write-sets. This DDL reads from a FIFO, so the example controls its
-  # duration regardless of machine load.
+  # A donor sends nothing until it has applied all earlier write-sets. This DDL reads from a FIFO, so the example
+  # controls its duration regardless of machine load.
   # Covers: T7
   it 'waits without a timeout for a donor that is in a long DDL' do
     write(0, 'before a long DDL')
@@ -187,11 +198,15 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait_detail(2, /must finish a running DDL first/)
     sleep 46
     expect(in_ddl.call).to be(true), 'the DDL must outlast stall_timeout_overrides.join'
-    [0, 1].each { |i| lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data_path(i, 'ledger/slow.frm')) }
+    [0, 1].each do |i|
+      lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data_path(i, 'ledger/slow.frm'))
+    end
     wait_healthy(limit: 240)
     expect(starts.call).to eq(before + 1)
   ensure
-    [0, 1].each { |i| lab.sql(i, "KILL #{lab.sql(i, "SELECT id FROM information_schema.PROCESSLIST WHERE info LIKE 'DO (%'").out}") }
+    [0, 1].each do |i|
+      lab.sql(i, "KILL #{lab.sql(i, "SELECT id FROM information_schema.PROCESSLIST WHERE info LIKE 'DO (%'").out}")
+    end
     workers&.each(&:join)
   end
 
@@ -266,7 +281,9 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   it 'does not mistake a partial SST for valid data when a member is killed during PC recovery' do
     write(0, "before #{SecureRandom.hex(4)}")
     reader = Thread.new { lab.sql(2, 'LOCK TABLES ledger.entries READ; DO SLEEP(100)', limit: 120) }
-    wait('mysql/2 to stop applying') { rows(2, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SLEEP%'").any? }
+    wait('mysql/2 to stop applying') do
+      rows(2, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SLEEP%'").any?
+    end
     5.times { |n| write(0, "not applied by mysql/2 #{n} #{SecureRandom.hex(4)}") }
     crash_all
     reader.join
@@ -293,8 +310,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.stop(1)
     write(0, 'mysql/1 does not have this')
     during_sst_to_mysql2 { lab.stop(0, skip_drain: true) }
-    # The donor isolated itself from the joiner first. With the joiner in the view, Galera would write safe_to_bootstrap: 0 on the
-    # only member with all the data.
+    # The donor isolated itself from the joiner first. With the joiner in the view, Galera would write
+    # safe_to_bootstrap: 0 on the only member with all the data.
     expect(grastate(0)['safe_to_bootstrap']).to eq('1')
     lab.start(1, await: false)
     sleep 3
@@ -330,7 +347,9 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait('the donor script to exit') { scripts(0).empty? }
     lab.start(1, await: false)
     start_all([2])
-    wait('the donor to be promoted') { wsrep_status(0, 'local_state', 'ready').values_at('local_state', 'ready') == %w[2 OFF] }
+    wait('the donor to be promoted') do
+      wsrep_status(0, 'local_state', 'ready').values_at('local_state', 'ready') == %w[2 OFF]
+    end
     expect(ctl(0, 'diagnose', '--once').text).to include('TransferStuck: the state transfer has ended')
     wait('the donor to be restarted') { log(0).match?(/mariadbd.stopping .*Donor.Desynced although/) }
   end
@@ -347,7 +366,9 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
       write(0, "only mysql/0 has this #{SecureRandom.hex(4)}")
       yield
       lab.heal
-      wait('mysql/2 to connect to mysql/1, or mysql/1 to exit') { lab.mariadbd(1).nil? || wsrep(2, 'cluster_size') == '2' }
+      wait('mysql/2 to connect to mysql/1, or mysql/1 to exit') do
+        lab.mariadbd(1).nil? || wsrep(2, 'cluster_size') == '2'
+      end
     end
   end
 
@@ -378,9 +399,15 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.stop(2)
     lab.exec(2, 'mkfifo', '-m', '644', '/var/vcap/sys/run/mariadb/hangs.sql')
     under_load(0) do
-      with_program_wrapper(2, 'mariadbd', '[[ $* == *--init-file* ]] && set -- "$@" --init-file=/var/vcap/sys/run/mariadb/hangs.sql') do
+      with_program_wrapper(
+        2, 'mariadbd', '[[ $* == *--init-file* ]] && set -- "$@" --init-file=/var/vcap/sys/run/mariadb/hangs.sql'
+      ) do
         lab.start(2, await: false)
-        wait('diagnose to report the hung server') { ctl(0, 'diagnose', '--once').text.include?('WritesStalled: mariadbd accepts connections, but queries time out') }
+        wait('diagnose to report the hung server') do
+          ctl(0, 'diagnose', '--once').text.include?(
+            'WritesStalled: mariadbd accepts connections, but queries time out'
+          )
+        end
       end
       wait('the start to be aborted', 60) { aborts.call > before }
     end
@@ -395,6 +422,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.sql(2, "SET GLOBAL wsrep_provider_options='pc.weight=255'")
     lab.sql(2, "SET GLOBAL wsrep_provider_options='gmcast.isolate=1'")
     lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
-    wait('the new supervisor to stop mariadbd') { log(2).include?('a previous galera-start isolated mariadbd for a shutdown') }
+    wait('the new supervisor to stop mariadbd') do
+      log(2).include?('a previous galera-start isolated mariadbd for a shutdown')
+    end
   end
 end

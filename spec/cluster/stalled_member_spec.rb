@@ -20,11 +20,19 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
   after { client&.stop }
 
   def stalls = Lab::Stalls.new(lab)
-  def removals = @log_sizes.to_h { |member, from| [member, log(member, Lab::LogTail::AGENT)[from..].scan(/stall\.removed .*cause=(\w+)/).flatten] }.reject { |_, causes| causes.empty? }
+
+  def removals
+    @log_sizes.to_h do |member, from|
+      [member, log(member, Lab::LogTail::AGENT)[from..].scan(/stall\.removed .*cause=(\w+)/).flatten]
+    end.reject { |_, causes| causes.empty? }
+  end
+
   def status_text = ctl((lab.members - [writer, standby]).first, 'status').text.split.join(' ')
 
   def expect_writes_without(member)
-    wait("the others to continue without #{member}") { (lab.members - [member]).all? { |other| synced?(other, cluster_size: '2') } }
+    wait("the others to continue without #{member}") do
+      (lab.members - [member]).all? { |other| synced?(other, cluster_size: '2') }
+    end
     client.wait_for_writes
   end
 
@@ -45,7 +53,9 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
 
   # Covers: S9
   it 'gives up the writer role while a dump holds a global read lock', :gate do
-    with_client_load('a global read lock') { stalls.global_read_lock(writer) { expect_removal(writer, 'global_read_lock') && wait_healthy } }
+    with_client_load('a global read lock') do
+      stalls.global_read_lock(writer) { expect_removal(writer, 'global_read_lock') && wait_healthy }
+    end
     expect(open_members).to eq([current_writer] - [writer])
   end
 
@@ -54,7 +64,9 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
     with_client_load('a crash beside a full disk') do
       stalls.full_disk(standby) do
         expect_removal(standby, 'disk_full')
-        wait('both members to persist their view') { [writer, other].all? { |member| persisted_view_size(member) == 2 } }
+        wait('both members to persist their view') do
+          [writer, other].all? { |member| persisted_view_size(member) == 2 }
+        end
         lab.kill(other)
         wait('the writer to lose quorum') { !synced?(writer) }
         expect_writes_without(standby)
@@ -77,13 +89,17 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
     with_client_load('an import deadlock') do
       stalls.import_deadlock(writer) do
         expect_removal(writer, 'lock')
-        wait('status to name the cause') { status_text.match?(/DEGRADED.*#{writer}: WritesStalled: left the cluster .*CREATE DATABASE/) }
+        wait('status to name the cause') do
+          status_text.match?(/DEGRADED.*#{writer}: WritesStalled: left the cluster .*CREATE DATABASE/)
+        end
       end
     end
   end
 
   it 'is restarted if its appliers have deadlocked' do
-    with_client_load('an applier deadlock') { stalls.applier_deadlock(standby, writer) { expect_removal(standby, 'lock') } }
+    with_client_load('an applier deadlock') do
+      stalls.applier_deadlock(standby, writer) { expect_removal(standby, 'lock') }
+    end
   end
 
   it 'finishes its crash rollback before it joins, and deletes its old gcache pages' do
@@ -96,7 +112,8 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
         rows(writer, conflicting_write)
       end
     end
-    expect(log(standby, 'mariadb/mariadb.err.log').split('Starting MariaDB').last).not_to match(/\d{4,} row operations to undo/)
+    expect(log(standby, 'mariadb/mariadb.err.log').split('Starting MariaDB').last)
+      .not_to match(/\d{4,} row operations to undo/)
     expect([removals, lab.exec(standby, 'test', '-e', page).ok?]).to eq([{}, false])
   end
 
@@ -107,7 +124,9 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
 
   # Covers: S14, H1
   it 'stays while another member is blocked too, and in maintenance mode' do
-    refusal = ->(reason) { wait("the refusal #{reason}") { observation(standby).dig('write_stall', 'removal', 'reason') == reason } }
+    refusal = lambda do |reason|
+      wait("the refusal #{reason}") { observation(standby).dig('write_stall', 'removal', 'reason') == reason }
+    end
     client.stop
     stalls.table_lock(standby) do
       stalls.table_lock((lab.members - [writer, standby]).first) do
@@ -132,7 +151,9 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
       # Holds the second attempt, so that the first can be diagnosed.
       with_program_wrapper(writer, 'mariadb-backup', 'until [ -e /tmp/diagnosed ]; do sleep 0.2; done') do
         lab.recreate(standby, drain: true, lose_disk: true, await: false)
-        wait('status to name the donor') { status_text.match?(/#{donor}: TransferStuck: could not send an SST: .*(error number 13|unreadable)/) }
+        wait('status to name the donor') do
+          status_text.match?(/#{donor}: TransferStuck: could not send an SST: .*(error number 13|unreadable)/)
+        end
         lab.exec(writer, 'touch', '/tmp/diagnosed')
       end
     end

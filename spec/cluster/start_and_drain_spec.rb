@@ -5,7 +5,10 @@ require_relative 'support/cluster_helpers'
 RSpec.describe 'starting and stopping a member', type: :cluster do
   ClusterSpec.with_lab(self, 'start', ops: ClusterSpec::DEFAULT,
                        properties: { 'mariadb.seeded_databases' => ['shop'],
-                                     'mariadb.seeded_users' => { 'app' => { 'role' => 'schema', 'databases' => ['shop'], 'password' => %q(it's "se\\cret"), 'host' => '%' } } })
+                                     'mariadb.seeded_users' => {
+                                       'app' => { 'role' => 'schema', 'databases' => ['shop'],
+                                                  'password' => %q(it's "se\\cret"), 'host' => '%' }
+                                     } })
 
   # Covers: Q17, Q18, G1
   describe 'the first deploy' do
@@ -14,11 +17,14 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       expect(modes).to eq('mysql/0' => ['Bootstrap'], 'mysql/1' => ['Join'], 'mysql/2' => ['Join'])
       histories = lab.members.map { |i| member_state(i)['epoch_history'] }
       expect(histories.uniq.size).to eq(1)
-      expect(histories.first.map { |epoch| epoch.values_at('number', 'bootstrapped_member', 'proof') }).to eq([[1, 'mysql/0', 'FirstDeploy']])
+      expect(histories.first.map { |epoch| epoch.values_at('number', 'bootstrapped_member', 'proof') })
+        .to eq([[1, 'mysql/0', 'FirstDeploy']])
     end
 
     it 'runs the Galera version that the release ships', :packages do
-      skip "NOT BUILT HERE: the lab uses Debian's older Galera; run `ci/release compile galera-4`" unless Lab::Packages.compiled.include?('galera-4')
+      unless Lab::Packages.compiled.include?('galera-4')
+        skip "NOT BUILT HERE: the lab uses Debian's older Galera; run `ci/release compile galera-4`"
+      end
       # Galera may omit the leading 26, which is the wsrep API version.
       shipped = Release::Package.new('galera-4').files.keys.join[/galera-4-26\.([\d.]+)\.tar/, 1]
       expect(log(0, 'mariadb/mariadb.err.log')).to match(/wsrep_load\(\): Galera (26\.)?#{Regexp.escape(shipped)}\(/)
@@ -32,9 +38,11 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
 
     it 'seeds databases and users, who can log in remotely', :gate do
       address = lab.address(0)
-      login = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e', 'CREATE TABLE shop.t (a INT PRIMARY KEY); SELECT CURRENT_USER()')
+      login = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e',
+                       'CREATE TABLE shop.t (a INT PRIMARY KEY); SELECT CURRENT_USER()')
       expect(login.out).to include('app@%'), login.to_s
-      other = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e', 'CREATE DATABASE other')
+      other = lab.exec(1, 'mariadb', '--no-defaults', '-h', address, '-u', 'app', %q(-pit's "se\\cret"), '-e',
+                       'CREATE DATABASE other')
       expect(other.err).to include('Access denied')
     end
 
@@ -43,7 +51,9 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       secrets = [credentials(0).last, %q(it's "se\\cret")]
       exposed = lab.exec(0, 'sh', '-c', 'cat /var/vcap/sys/log/*/*; cat /proc/[0-9]*/cmdline').out
       secrets.each { |s| expect(exposed).not_to include(s) }
-      modes = lab.exec(0, 'sh', '-c', 'stat -L -c "%a %U:%G" /var/vcap/jobs/mariadb/config/member.yml /var/vcap/jobs/mariadb/config/seed.yml /var/vcap/jobs/galera-agent/config/galera-agent.yml').out
+      modes = lab.exec(0, 'sh', '-c',
+                       'stat -L -c "%a %U:%G" /var/vcap/jobs/mariadb/config/member.yml ' \
+                       '/var/vcap/jobs/mariadb/config/seed.yml /var/vcap/jobs/galera-agent/config/galera-agent.yml').out
       # These files control what root does, so root owns them and vcap has only group read access.
       expect(modes.lines.map(&:chomp).uniq).to eq(['640 root:vcap'])
     end
@@ -100,7 +110,9 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       lab.monit(2, 'unmonitor', 'mariadb')
       lab.kill(2)
       wait('the supervisor to exit with mariadbd') { supervisor(2).nil? }
-      wait('the health check to report stopped') { http(2, '/').then { |status, body| status == 503 && body.start_with?('stopped:') } }
+      wait('the health check to report stopped') do
+        http(2, '/').then { |status, body| status == 503 && body.start_with?('stopped:') }
+      end
       # Wait for several monit cycles.
       10.times do
         expect(lab.mariadbd(2)).to be_nil
@@ -153,8 +165,12 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       # The agents can reach each other but Galera cannot, so all members wait in PC recovery.
       lab.members.each { |i| close_group_port(i) }
       kill_all
-      wait('mysql/1 to wait in PC recovery') { supervisor(1)&.then { |s| s['phase'] == 'starting' && s.dig('child', 'start_mode') == 'pc_recovery' } }
-      wait('the health check to report port 4567 open and 3306 closed') { http(1, '/').last.start_with?('waiting-for-primary:') }
+      wait('mysql/1 to wait in PC recovery') do
+        supervisor(1)&.then { |s| s['phase'] == 'starting' && s.dig('child', 'start_mode') == 'pc_recovery' }
+      end
+      wait('the health check to report port 4567 open and 3306 closed') do
+        http(1, '/').last.start_with?('waiting-for-primary:')
+      end
       pid = lab.mariadbd(1)
       lab.kill(1, 'TERM')
       sleep 3
@@ -189,7 +205,8 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     it 'prints nothing on stdout when drain fails, because BOSH takes an integer there as success', :gate do
-      result = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-drain', '--config', changed_config { |c| c.delete('agents') }, 'job_shutdown', 'hash_unchanged')
+      result = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-drain', '--config',
+                        changed_config { |c| c.delete('agents') }, 'job_shutdown', 'hash_unchanged')
       expect([result.status, result.out, result.err]).to match([2, '', a_string_including('agents')])
       expect(synced?(2)).to be(true)
     end
@@ -208,7 +225,8 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       lab.monit(2, 'start', 'mariadb')
       wait_detail('mysql/2', %r{Permission denied})
       expect(lab.mariadbd(2)).to be_nil
-      expect(lab.exec(2, 'sh', '-c', 'find /var/vcap/store/mariadb/data -type f | sort | xargs md5sum').out).to eq(before)
+      expect(lab.exec(2, 'sh', '-c', 'find /var/vcap/store/mariadb/data -type f | sort | xargs md5sum').out)
+        .to eq(before)
     ensure
       lab.exec(2, 'chmod', '750', '/var/vcap/store/mariadb/data')
       wait_healthy
@@ -219,7 +237,8 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       config = JSON.parse(lab.exec(2, 'cat', '/var/vcap/jobs/galera-agent/config/galera-agent.yml').out)
       lab.exec(2, 'sh', '-c', 'cat > /tmp/agent.yml', stdin: JSON.dump(config.merge('run_dir' => '/tmp/agent')))
       result = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-agent', '--config', '/tmp/agent.yml')
-      expect([result.status, result.err]).to match([1, a_string_including('could not listen on 0.0.0.0:9200', 'in use')])
+      expect([result.status, result.err])
+        .to match([1, a_string_including('could not listen on 0.0.0.0:9200', 'in use')])
     ensure
       resume_agent(2)
     end

@@ -7,26 +7,37 @@ RSpec.describe 'planned switchover', type: :cluster do
   include WriterHelpers
   ops = ClusterSpec::MINIMAL_WITH_PROXY
   ClusterSpec.with_lab(self, 'switch', rebuild_on_failure: false, ops: ops,
-                                      properties: ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.drain.grace' => '60s', 'proxy.healthcheck.timeout' => '10s'))
+                                      properties: ClusterSpec::CLIENT_PROPERTIES.merge(
+                                        'mariadb.drain.grace' => '60s', 'proxy.healthcheck.timeout' => '10s'
+                                      ))
   before(:context) { rows(0, Lab::LedgerWriter::CREATE_TABLE) }
 
   def writers = proxies.map { |proxy| served_by(proxy) }.uniq
-  def wait_draining(member, draining) = wait("#{member} to report draining=#{draining}") { writer_status(member).dig('candidacy', 'is_draining') == draining }
+
+  def wait_draining(member, draining)
+    wait("#{member} to report draining=#{draining}") do
+      writer_status(member).dig('candidacy', 'is_draining') == draining
+    end
+  end
+
   def wait_handover(member) = wait("#{member} to begin its handover") { writer_status(member)['successor'] }
   def status_and_text(result) = [result.status, result.to_s.split.join(' ')]
   def run_ctl(member, *args) = status_and_text(ctl(member, *args, limit: 200))
 
-  # Expects no errors for a client on each proxy that reconnects for every write. A persistent client is disconnected at most once
-  # per switchover.
+  # Expects no errors for a client on each proxy that reconnects for every write. A persistent client is disconnected at
+  # most once per switchover.
   def without_errors(...) = expect(with_clients(...)).to(match([[], [], have_attributes(size: 1)]))
 
   # Runs three clients during the block, and returns the errors of each once all are served again.
   def with_clients(what, &block)
     options = { user: 'client', password: 'secret', ledger: ledger }
-    clients = [*proxies.map { |p| Lab::LedgerWriter.new(lab, p, persistent: false, **options) }, Lab::LedgerWriter.new(lab, 'proxy/0', **options)].each(&:start)
+    clients = [*proxies.map { |p| Lab::LedgerWriter.new(lab, p, persistent: false, **options) },
+               Lab::LedgerWriter.new(lab, 'proxy/0', **options)].each(&:start)
     stats = []
     clients.reduce(block) { |inner, client| -> { stats << client.measure(what, &inner) } }.call
-    stats.zip(%w[short short persistent]) { |f, kind| RSpec.configuration.reporter.message("    #{kind} session, #{f}") }
+    stats.zip(%w[short short persistent]) do |f, kind|
+      RSpec.configuration.reporter.message("    #{kind} session, #{f}")
+    end
     stats.map(&:errors)
   ensure
     clients&.each(&:stop)
@@ -50,7 +61,9 @@ RSpec.describe 'planned switchover', type: :cluster do
       with_open_transaction { expect(run_ctl(1, *%w[switchover mysql/2])).to match([0, /The writer is mysql.2/]) }
     end
     expect(writers).to eq(['mysql/2'])
-    wait('status to show the new writer') { ctl(0, 'status').text.match?(%r{mysql/0 \S+ z1 standby .* mysql/2 \S+ z3 writer }) }
+    wait('status to show the new writer') do
+      ctl(0, 'status').text.match?(%r{mysql/0 \S+ z1 standby .* mysql/2 \S+ z3 writer })
+    end
     expect(JSON.parse(ctl(0, 'status', '--json').out).dig('overview', 'writer')).to eq('mysql/2')
   end
 
@@ -65,7 +78,8 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'ends an idle session before those with a lock or a transaction' do
     current_writer
     rows(0, 'CREATE TABLE IF NOT EXISTS ledger.locked (id INT PRIMARY KEY)')
-    statements = { idle: ['DO 1'], named_lock: ["DO GET_LOCK('job', 0)"], table_lock: ['LOCK TABLES ledger.locked READ'],
+    statements = { idle: ['DO 1'], named_lock: ["DO GET_LOCK('job', 0)"],
+                   table_lock: ['LOCK TABLES ledger.locked READ'],
                    transaction: ['BEGIN', "INSERT INTO ledger.entries VALUES ('never committed')"] }
     watchers = statements.transform_values do |sql|
       session = connect('proxy/0').tap { |it| it.query(*sql) }
@@ -80,7 +94,8 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'keeps serving while all members are draining, and draining expires automatically' do
     writer = current_writer
     [*(lab.members - [writer]), writer].each do |member|
-      http(member, '/v1/drain-clients', method: 'POST', body: { draining: true, operation_id: SecureRandom.uuid, grace_ms: 0 })
+      http(member, '/v1/drain-clients', method: 'POST',
+           body: { draining: true, operation_id: SecureRandom.uuid, grace_ms: 0 })
       wait_draining(member, true)
     end
     expect(writers).to eq([writer])
@@ -107,17 +122,20 @@ RSpec.describe 'planned switchover', type: :cluster do
 
   it 'exits with 2 for an unknown member' do
     [%w[switchover], %w[restart], %w[bootstrap], %w[rejoin], %w[member out], %w[maintenance start]].each do |command|
-      expect(run_ctl(0, *command, 'mysql/9')).to match([2, %r{mysql/9 is not a member; members are mysql/0, mysql/1, mysql/2}])
+      expect(run_ctl(0, *command, 'mysql/9'))
+        .to match([2, %r{mysql/9 is not a member; members are mysql/0, mysql/1, mysql/2}])
     end
     expect(run_ctl(0, *%w[member out mysql/1])).to match([2, %r{bosh ssh mysql/1}])
   end
 
   it 'has galera-ctl on the PATH with completions, and explains a wrong VM, user or job' do
-    expect(lab.exec(1, 'galera-ctl', 'sql', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out).to end_with("mysql-1\tledger\n")
+    expect(lab.exec(1, 'galera-ctl', 'sql', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out)
+      .to end_with("mysql-1\tledger\n")
     expect(lab.exec(0, 'bash', '-lc', 'complete -p galera-ctl').out).to include('_galera')
     expect(lab.exec(0, 'sh', '-lc', 'true').err).to eq('')
     expect(status_and_text(lab.exec('proxy/0', 'galera-ctl', 'status'))).to match([2, /not a cluster member.*bosh ssh/])
-    expect(status_and_text(lab.exec(0, *%w[setpriv --reuid=nobody --clear-groups galera-ctl backup list]))).to match([2, /needs root.*sudo/])
+    expect(status_and_text(lab.exec(0, *%w[setpriv --reuid=nobody --clear-groups galera-ctl backup list])))
+      .to match([2, /needs root.*sudo/])
     expect(run_ctl(0, 'backup', 'list')).to match([2, /no backup job/])
   end
 
@@ -130,7 +148,9 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(lab.exec(0, 'test', '-f', json.call('report', '--last', '1m')['bundle'])).to be_ok
   end
 
-  def server_processes = lab.members.map { |m| wait("the agent of #{m}") { observation(m)['process'] }.values_at('pid', 'start_ticks') }
+  def server_processes
+    lab.members.map { |m| wait("the agent of #{m}") { observation(m)['process'] }.values_at('pid', 'start_ticks') }
+  end
 
   it 'aborts a rolling restart when a member becomes unhealthy while clients are drained' do
     before, first = server_processes, current_writer
@@ -150,7 +170,9 @@ RSpec.describe 'planned switchover', type: :cluster do
 
   it 'restarts all members, the writer last' do
     before, last = server_processes, current_writer
-    without_errors('restart') { expect(run_ctl(0, 'restart')).to match([0, /#{last} is Synced again. All members were restarted/]) }
+    without_errors('restart') do
+      expect(run_ctl(0, 'restart')).to match([0, /#{last} is Synced again. All members were restarted/])
+    end
     expect(server_processes & before).to eq([])
     expect(run_ctl(0, *%w[restart mysql/1 --dry-run])).to match([0, %r{Restart order: mysql/1\.}])
   end
@@ -162,20 +184,23 @@ RSpec.describe 'planned switchover', type: :cluster do
     # The clients queue up while HAProxy is suspended, so that it accepts them all at once.
     queued = "until ss -Hltn 'sport = :3306' | awk '{ n += $2 } END { exit n < 12 }'; do sleep 0.02; done"
     at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; #{queued}; pkill -CONT -x haproxy; wait"
-    expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql-2' => 72)
+    expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally)
+      .to eq('mysql-2' => 72)
   end
 
   it 'ignores an unauthenticated proxy' do
     proxies.each { |p| lab.exec(p, 'pkill', '-STOP', '-x', 'haproxy') }
     wait('the contact with the proxies to expire') { writer_status(0)['proxy_contact'].end_with?('lost') }
-    request = lab.exec(1, 'curl', '-sw', ' %{http_code}', '-H', 'X-Galera-Proxy-Key: guessed', "http://#{lab.address(0)}:9200/v1/writer?reaches_sql=true")
+    request = lab.exec(1, 'curl', '-sw', ' %{http_code}', '-H', 'X-Galera-Proxy-Key: guessed',
+                       "http://#{lab.address(0)}:9200/v1/writer?reaches_sql=true")
     expect([request.out, writer_status(0)['proxy_contact']]).to match([/ 401\z/, /lost\z/])
   ensure
     proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
     lab.members.each { |m| wait_draining(m, false) }
   end
 
-  { 'the command' => ['galera-ctl'], "the writer's agent" => ['galera-agent'], 'a proxy' => ['haproxy|galera-proxy', 'proxy/0'] }.each do |victim, (programs, on)|
+  { 'the command' => ['galera-ctl'], "the writer's agent" => ['galera-agent'],
+    'a proxy' => ['haproxy|galera-proxy', 'proxy/0'] }.each do |victim, (programs, on)|
     it "returns to a single writer when #{victim} is killed during a switchover" do
       from = current_writer
       # The open transaction keeps the switchover from finishing.
@@ -213,9 +238,12 @@ RSpec.describe 'planned switchover', type: :cluster do
     lab.exec(last, 'pkill', '-STOP', '-x', 'galera-agent')
     before = agent.call.size
     lab.exec(last, 'pkill', '-KILL', '-x', 'galera-agent')
-    # The first diagnosis comes ten seconds after the start. The very first health result means nothing, because no peer was
-    # polled yet.
-    new_log = wait('the new agent to log a diagnosis') { agent.call[before..].then { |it| it if it.include?('diagnosis.changed') } }
-    expect(new_log.lines.grep(/health\.changed.*code=out-of-rotation\b/)).to include(/healthy=true/).and all(include('healthy=true'))
+    # The first diagnosis comes ten seconds after the start. The very first health result means nothing, because no peer
+    # was polled yet.
+    new_log = wait('the new agent to log a diagnosis') do
+      agent.call[before..].then { |it| it if it.include?('diagnosis.changed') }
+    end
+    expect(new_log.lines.grep(/health\.changed.*code=out-of-rotation\b/))
+      .to include(/healthy=true/).and all(include('healthy=true'))
   end
 end

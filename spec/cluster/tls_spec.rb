@@ -7,25 +7,32 @@ require_relative 'support/prometheus'
 RSpec.describe 'the default deployment, with TLS', type: :cluster do
   ops = Lab::OpsFiles.named('small-footprint', 'smoke-tests') + [File.join(__dir__, 'support/expiring-certificate.yml')]
   # Automatic bootstrap is off, so that the cluster waits for the errand.
-  ClusterSpec.with_lab(self, 'tls', ops: ops, properties: { 'mariadb.auto_recovery' => 'errand', 'proxy.healthcheck.timeout' => '10m' })
+  ClusterSpec.with_lab(self, 'tls', ops: ops,
+                       properties: { 'mariadb.auto_recovery' => 'errand', 'proxy.healthcheck.timeout' => '10m' })
 
   def variable(name) = lab.variable(name)
 
-  # Runs SQL as the admin user. By default it connects to the proxies' DNS name, and verifies the certificate and the name.
-  def admin_sql(statement, host: 'sql.mariadb-galera.internal', tls: ['--ssl-ca', agent_tls('ca.pem'), '--ssl-verify-server-cert'])
-    lab.exec(0, 'mariadb', '--no-defaults', '--batch', '--skip-column-names', '-h', host, '-u', 'admin', "-p#{variable('admin_password')}", *tls, '-e', statement)
+  # Runs SQL as the admin user. By default it connects to the proxies' DNS name, and verifies the certificate and the
+  # name.
+  def admin_sql(statement, host: 'sql.mariadb-galera.internal',
+                tls: ['--ssl-ca', agent_tls('ca.pem'), '--ssl-verify-server-cert'])
+    lab.exec(0, 'mariadb', '--no-defaults', '--batch', '--skip-column-names', '-h', host, '-u', 'admin',
+             "-p#{variable('admin_password')}", *tls, '-e', statement)
   end
 
   # Sends a request like a browser that trusts the CA and has no client certificate. Returns the status and the body.
   def browse(url, *options)
-    *body, status = lab.exec(0, 'curl', '--silent', '--max-time', '15', '--cacert', agent_tls('ca.pem'), '-w', '\n%{http_code}', *options, url).out.lines
+    *body, status = lab.exec(0, 'curl', '--silent', '--max-time', '15', '--cacert', agent_tls('ca.pem'), '-w',
+                             '\n%{http_code}', *options, url).out.lines
     [status.to_i, body.join]
   end
 
   def agent_tls(name) = "/var/vcap/jobs/galera-agent/config/tls/#{name}"
 
   def curl(*options, path: '/')
-    lab.exec(0, 'curl', '--silent', '--show-error', '--max-time', '5', '--resolve', "galera-agent:9200:#{lab.address(1)}", '--cacert', agent_tls('ca.pem'), *options, "https://galera-agent:9200#{path}")
+    lab.exec(0, 'curl', '--silent', '--show-error', '--max-time', '5', '--resolve',
+             "galera-agent:9200:#{lab.address(1)}", '--cacert', agent_tls('ca.pem'), *options,
+             "https://galera-agent:9200#{path}")
   end
 
   def refusal = lab.series.name == '10.11' ? 'ERROR 1045' : 'ERROR 3159'
@@ -36,7 +43,9 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   end
 
   it "does not fill the error log with the agents' probes of the Galera port" do
-    wait('the agents to reach all ports') { ctl(1, 'diagnose').text.include?('reaches every other on the agent and Galera ports') }
+    wait('the agents to reach all ports') do
+      ctl(1, 'diagnose').text.include?('reaches every other on the agent and Galera ports')
+    end
     expect(log(0, 'mariadb/mariadb.err.log').scan('Failed to establish connection: unexpected eof').size).to be < 5
   end
 
@@ -46,18 +55,24 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
 
   it 'is scraped with the example Prometheus configuration, which finds the writer and the expiring certificate' do
     writer = admin_sql("SELECT #{Lab::MEMBER_NAME}").out.strip
-    credentials = { 'ca.pem' => variable('galera_ca')['certificate'], 'monitoring-password' => "#{variable('galera_monitoring_password')}\n",
+    credentials = { 'ca.pem' => variable('galera_ca')['certificate'],
+                    'monitoring-password' => "#{variable('galera_monitoring_password')}\n",
                     'proxy-password' => "#{variable('proxy_stats_password')}\n" }
     Prometheus.run(lab, credentials) do |prometheus|
       wait('all targets to be scraped') { prometheus.labels('up == 1', 'instance').size == 5 }
       wait("#{writer} to be the only writer") { prometheus.labels('mariadb_galera_writer == 1', 'member') == [writer] }
       exported = '{job=~"galera-.+",__name__!~"up|scrape_.+"}'
       # A scrape that times out removes the samples of its target until the next one.
-      { 'deployment' => ['mariadb-galera'], 'cluster' => ['galera'], 'member' => lab.instances.sort }.each do |label, values|
+      { 'deployment' => ['mariadb-galera'], 'cluster' => ['galera'], 'member' => lab.instances.sort }
+        .each do |label, values|
         wait("the label #{label} to have the values #{values}") { prometheus.labels(exported, label) == values }
       end
-      wait('both proxies to report three servers up') { prometheus.labels('sum by (member) (mariadb_galera_proxy_server_up) == 3', 'member') == %w[proxy/0 proxy/1] }
-      wait('all members to report the expiry') { prometheus.labels("mariadb_galera_certificate_remaining_seconds == #{9 * 86_400}", 'member') == lab.members }
+      wait('both proxies to report three servers up') do
+        prometheus.labels('sum by (member) (mariadb_galera_proxy_server_up) == 3', 'member') == %w[proxy/0 proxy/1]
+      end
+      wait('all members to report the expiry') do
+        prometheus.labels("mariadb_galera_certificate_remaining_seconds == #{9 * 86_400}", 'member') == lab.members
+      end
 
       # Pending alerts count too. The lab's disks are small, and its test writes can be slow.
       alerts = 'ALERTS{alertname!~"GaleraDisk.+|GaleraClusterAtRisk"}'
@@ -73,22 +88,26 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     %w[sql members].each do |name|
       result = admin_sql("SHOW GRANTS; SHOW STATUS LIKE 'Ssl_cipher'", host: "#{name}.mariadb-galera.internal")
       expect(result.out).to match(/GRANT ALL PRIVILEGES ON \*\.\*.*Ssl_cipher\s+TLS/m), result.to_s
-      expect(admin_sql('SELECT 1', host: "#{name}.mariadb-galera.internal", tls: ['--skip-ssl']).err).to include(refusal)
+      expect(admin_sql('SELECT 1', host: "#{name}.mariadb-galera.internal", tls: ['--skip-ssl']).err)
+        .to include(refusal)
     end
     # Control case: the client does verify the name.
     expect(admin_sql('SELECT 1', host: lab.address('proxy/0')).err).to include('ERROR 2026')
   end
 
-  it 'shows the status pages to a browser with the password, and requires a client certificate for all other routes but the metrics' do
+  it 'shows the status pages to a browser with the password, ' \
+     'and requires a client certificate for all other routes but the metrics' do
     agent, password = 'https://members.mariadb-galera.internal:9200', ['--user', credentials(0).join(':')]
     expect(browse("#{agent}/page?live", *password)).to match([200, include('<!DOCTYPE html>')])
     expect(browse("#{agent}/page").first).to eq(401)
     guide = '/guide/troubleshooting/on-call.md'
     expect([browse(agent + guide, *password), browse(agent + guide)].map(&:first)).to eq([200, 401])
     paths = YAML.safe_load_file(File.join(RELEASE_DIR, 'src/guide/reference/openapi.yaml'), aliases: true)['paths']
-    requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } - [%w[GET /page], %w[GET /metrics], ['GET', guide]]
+    requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } -
+               [%w[GET /page], %w[GET /metrics], ['GET', guide]]
     expect(requests).to include(%w[POST /v1/stop], %w[GET /])
-    expect(requests.map { |method, path| browse(agent + path, '-X', method, *password) }).to all(match([403, include('client certificate')]))
+    expect(requests.map { |method, path| browse(agent + path, '-X', method, *password) })
+      .to all(match([403, include('client certificate')]))
 
     proxy = 'https://sql.mariadb-galera.internal:8080/'
     expect(browse(proxy, '--user', "proxy:#{variable('proxy_stats_password')}")).to match([200, include('mysql-2')])
@@ -134,8 +153,11 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   end
 
   it 'keeps private keys in files of mode 0600' do
-    files = { 'mysql/0' => '{galera-agent,mariadb}/config/tls/*.key', 'proxy/0' => 'proxy/config/tls/{client,stats}.pem' }
-    modes = files.flat_map { |instance, glob| lab.exec(instance, 'bash', '-c', "stat -L -c '%a' /var/vcap/jobs/#{glob}").text.split }
+    files = { 'mysql/0' => '{galera-agent,mariadb}/config/tls/*.key',
+              'proxy/0' => 'proxy/config/tls/{client,stats}.pem' }
+    modes = files.flat_map do |instance, glob|
+      lab.exec(instance, 'bash', '-c', "stat -L -c '%a' /var/vcap/jobs/#{glob}").text.split
+    end
     expect(modes.uniq).to eq(['600'])
   end
 
@@ -163,6 +185,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   describe 'with colocated proxies, when certificates are replaced on the VMs' do
     before do
       next unless lab.instances.include?('proxy/0')
+
       lab.deploy(ops: ops + Lab::OpsFiles.named('colocated-proxy'))
       wait_healthy
     end
@@ -170,20 +193,35 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     let(:earlier) { YAML.load_file(File.join(lab.dir, 'variables.yml')).select { |_, it| it.is_a?(Hash) } }
     let(:later) do
       file = File.join(lab.dir, 'later.yml')
-      Lab::Variables.new(file, JSON.parse(ClusterSpec.certificate_variables.to_json.gsub(/galera(-replication)?-ca/, 'next\1-ca')))
+      Lab::Variables.new(
+        file, JSON.parse(ClusterSpec.certificate_variables.to_json.gsub(/galera(-replication)?-ca/, 'next\1-ca'))
+      )
       YAML.load_file(file)
     end
 
-    def logs = lab.members.product(%w[mariadb/galera-start.log galera-agent/galera-agent.log proxy/galera-proxy.log]).map { |source| log(*source) }
-    def leaves(part) = later.except('galera_ca', 'galera_replication_ca').to_h { |name, it| [earlier[name][part], it[part]] }
-    def processes = lab.vms.map { |vm| %w[mariadbd galera-start galera-agent galera-proxy haproxy].map { |name| vm.exec('pgrep', '-ox', name).out } }
+    def logs
+      lab.members.product(%w[mariadb/galera-start.log galera-agent/galera-agent.log proxy/galera-proxy.log])
+        .map { |source| log(*source) }
+    end
+
+    def leaves(part)
+      later.except('galera_ca', 'galera_replication_ca').to_h { |name, it| [earlier[name][part], it[part]] }
+    end
+
+    def processes
+      lab.vms.map do |vm|
+        %w[mariadbd galera-start galera-agent galera-proxy haproxy].map { |name| vm.exec('pgrep', '-ox', name).out }
+      end
+    end
 
     # Replaces the texts in all TLS files, and waits until every program has logged the event.
     def replace(texts, event)
       event_counts = -> { logs.map { |text| text.scan("certificates.#{event}").size } }
       before = event_counts.call
       lab.vms.each do |vm|
-        vm.exec('sh', '-c', 'realpath /var/vcap/jobs/*/config/tls/*').out.split.map { |file| vm.path(file) }.each do |file|
+        vm.exec('sh', '-c', 'realpath /var/vcap/jobs/*/config/tls/*').out.split
+          .map { |file| vm.path(file) }
+          .each do |file|
           File.write(file, File.read(file).gsub(Regexp.union(texts.keys), texts))
         end
       end
@@ -193,14 +231,18 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     # Installs the replication certificate, key and trusted CAs of mysql/1.
     def install_replication_files(variables, trusts: [earlier])
       own = variables['galera_replication']
-      { '.pem' => own['certificate'], '.key' => own['private_key'], '-ca.pem' => trusts.map { |it| it['galera_replication_ca']['certificate'] }.join }
-        .each { |ending, text| lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication#{ending}", stdin: text) }
+      { '.pem' => own['certificate'], '.key' => own['private_key'],
+        '-ca.pem' => trusts.map { |it| it['galera_replication_ca']['certificate'] }.join }
+        .each do |ending, text|
+          lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication#{ending}", stdin: text)
+        end
     end
 
     it 'serves TLS clients through the proxy on each member' do
       results = lab.run_errand('smoke-tests')
       expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-      expect(results['mysql/2'].text).to include(':3316): test row written and read back on mysql/', 'wrote through 3 of 3 endpoints')
+      expect(results['mysql/2'].text)
+        .to include(':3316): test row written and read back on mysql/', 'wrote through 3 of 3 endpoints')
     end
 
     it 'rejects a certificate that its CA has not signed' do
@@ -217,9 +259,12 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
       lab.stop(1)
       install_replication_files(later, trusts: [earlier, later])
       lab.start(1, await: false)
-      output = wait('diagnose to report the TLS failure', 25) { ctl(0, 'diagnose').text.then { |it| it if it.include?('mysql/1: Misconfigured: the TLS handshake') } }
+      output = wait('diagnose to report the TLS failure', 25) do
+        ctl(0, 'diagnose').text.then { |it| it if it.include?('mysql/1: Misconfigured: the TLS handshake') }
+      end
       expect(output).to include('mysql/1: check its certificates', 'unknown ca')
-      expect(failed_handshakes - before).to include(/\Amysql.1 .*alert unknown ca/, /\Amysql.[02] .*certificate verify failed/)
+      expect(failed_handshakes - before)
+        .to include(/\Amysql.1 .*alert unknown ca/, /\Amysql.[02] .*certificate verify failed/)
       lab.stop(1)
       install_replication_files(earlier)
       lab.start(1)
@@ -228,7 +273,9 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
 
     # Covers: C3
     it 'rotates the CA under load without any restart, and rejects a key that does not match its certificate' do
-      authorities = %w[galera_ca galera_replication_ca].to_h { |name| [earlier, later].map { |it| it[name]['certificate'] } }
+      authorities = %w[galera_ca galera_replication_ca].to_h do |name|
+        [earlier, later].map { |it| it[name]['certificate'] }
+      end
       before = [processes, failed_handshakes]
       under_load(0) do
         replace(authorities.to_h { |old, new| [old, old + new] }, 'reloaded')

@@ -2,7 +2,8 @@
 
 require_relative 'support/cluster_helpers'
 
-# Each deploy either completes with the database available, or fails while a member still serves and says how to proceed.
+# Each deploy either completes with the database available, or fails while a member still serves and says how to
+# proceed.
 RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :cluster do
   base = ClusterSpec::MINIMAL_WITH_PROXY
   ClusterSpec.with_lab(self, 'topo', ops: base)
@@ -36,11 +37,13 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     expect_complete_cluster
   end
 
-  it 'keeps the last copy when the instance group is renamed, restarts it after a crash, and recovers with the old name' do
+  it 'keeps the last copy when the instance group is renamed, restarts it after a crash, ' \
+     'and recovers with the old name' do
     lab.deploy(properties: {})
     write(0, 'before the rename')
     placement = current_azs
-    expect { deploy_with({ '/instance_groups/name=mysql/name' => 'database' }) }.to raise_error(Lab::TaskError, /only copy.*deploy the previous name again/m)
+    expect { deploy_with({ '/instance_groups/name=mysql/name' => 'database' }) }
+      .to raise_error(Lab::TaskError, /only copy.*deploy the previous name again/m)
     # BOSH deletes the three instances at once, so more than one of them may have refused.
     expect(serving).to eq(lab.members).and be_any
     lab.members.drop(1).each { |i| lab.delete_instance(i) }
@@ -72,7 +75,8 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     placement, epochs = current_azs, epoch_history(lab.members.first)
     deploy_with(placement, move: [lab.members.last])
     expect_complete_cluster
-    expect { deploy_with(placement, move: lab.members) }.to raise_error(Lab::TaskError, /post-start.*still serves at the IP addresses/m)
+    expect { deploy_with(placement, move: lab.members) }
+      .to raise_error(Lab::TaskError, /post-start.*still serves at the IP addresses/m)
     expect(serving.size).to eq(2)
     deploy_with(placement, first: 1)
     wait_healthy
@@ -93,8 +97,10 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
   it 'refuses to restart or recreate the last serving member while the others are stopped' do
     last, *others = lab.members
     others.each { |i| lab.stop(i) }
-    expect { lab.restart(last) }.to raise_error(Lab::TaskError, /drain.*would wait for the stopped members.*bosh start/m)
-    expect { lab.recreate(last, drain: true) }.to raise_error(Lab::TaskError, /pre-stop.*would wait for the stopped members/m)
+    expect { lab.restart(last) }
+      .to raise_error(Lab::TaskError, /drain.*would wait for the stopped members.*bosh start/m)
+    expect { lab.recreate(last, drain: true) }
+      .to raise_error(Lab::TaskError, /pre-stop.*would wait for the stopped members/m)
     expect { lab.agent(last).drain(resize: true) }.to raise_error(Lab::TaskError, /would wait for the stopped members/m)
     expect(serving).to eq([last])
     others.each { |i| lab.start(i, await: false) }
@@ -108,8 +114,12 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     deploy_with(placement, nodes: 1)
     write(survivor, 'after the scale-in')
 
-    lab.exec(survivor, 'nft', 'add table inet sst; add chain inet sst out { type filter hook output priority 0; }; add rule inet sst out tcp dport 4444 tcp flags != syn drop')
-    expect { deploy_with(placement, nodes: 2, properties: { 'mariadb.post_start_timeout' => "#{10 * Lab::TIMEOUT_FACTOR}s" }) }
+    lab.exec(survivor, 'nft',
+             'add table inet sst; add chain inet sst out { type filter hook output priority 0; }; ' \
+             'add rule inet sst out tcp dport 4444 tcp flags != syn drop')
+    expect do
+      deploy_with(placement, nodes: 2, properties: { 'mariadb.post_start_timeout' => "#{10 * Lab::TIMEOUT_FACTOR}s" })
+    end
       .to raise_error(Lab::TaskError, /post-start/)
     wait("#{survivor} to donate") { wsrep(survivor, 'local_state_comment') == 'Donor/Desynced' }
     deploy_with(placement, nodes: 1, properties: {})

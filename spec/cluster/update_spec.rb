@@ -7,10 +7,15 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'an update of the release', :update, type: :cluster do
   include BackupHelpers
   old, new = ENV.values_at('UPDATE_FROM', 'UPDATE_TO')
-  ops_of = ->(release) { %w[small-footprint backup backup-binlogs].map { |name| "#{release}/templates/ops/#{name}.yml" } }
-  properties = { 'mariadb.seeded_databases' => ['chaos'], 'proxy.drain.delay' => '0s', 'backup.schedule' => '', 'backup.verify_schedule' => '',
-                 'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => Chaos::PASSWORD } }
-  ClusterSpec.with_lab(self, 'update', rebuild_on_failure: false, release: old, ops: ops_of.call(old), properties: BackupHelpers::SHARE.merge(properties))
+  ops_of = lambda do |release|
+    %w[small-footprint backup backup-binlogs].map { |name| "#{release}/templates/ops/#{name}.yml" }
+  end
+  properties = { 'mariadb.seeded_databases' => ['chaos'], 'proxy.drain.delay' => '0s', 'backup.schedule' => '',
+                 'backup.verify_schedule' => '',
+                 'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'],
+                                                   'password' => Chaos::PASSWORD } }
+  ClusterSpec.with_lab(self, 'update', rebuild_on_failure: false, release: old, ops: ops_of.call(old),
+                       properties: BackupHelpers::SHARE.merge(properties))
 
   # With `first: 1`, only mysql/0 is updated.
   define_method(:deploy) { |release, **options| lab.deploy(release: release, ops: ops_of.call(release), **options) }
@@ -22,7 +27,8 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
   def expect_healthy_on(*releases)
     versions = releases.map { |release| File.read("#{release}/src/workspace.toml")[/^version = "(.*)"/, 1] }
     lab.members.zip(releases).each do |member, release|
-      expect(lab.exec(member, 'sh', '-c', 'readlink /proc/$(pgrep -xo galera-agent)/exe').out).to include(File.basename(release))
+      expect(lab.exec(member, 'sh', '-c', 'readlink /proc/$(pgrep -xo galera-agent)/exe').out)
+        .to include(File.basename(release))
       wait("#{member} to report a healthy cluster") { overview(member)['verdict'] == 'HEALTHY' }
       expect(overview(member)['members'].map { |row| row['release'] }).to eq(versions)
     end
@@ -40,9 +46,12 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
     ensure
       clients.each(&:stop)
     end
-    expect(transactions.failures(may_be_read_only: false) + Chaos::Invariants.new(lab, workload).check_ledger.failures).to eq([])
+    expect(transactions.failures(may_be_read_only: false) + Chaos::Invariants.new(lab, workload).check_ledger.failures)
+      .to eq([])
     expect(transactions.writer_changes).to be_positive
-    RSpec.configuration.reporter.message("  #{transactions.count} transactions, #{transactions.writer_changes} changes of the writer")
+    RSpec.configuration.reporter.message(
+      "  #{transactions.count} transactions, #{transactions.writer_changes} changes of the writer"
+    )
   end
 
   it 'switches the writer and recovers from a power failure while the releases are mixed' do
@@ -73,7 +82,8 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
       write(0, "after the backup on #{source}")
       expected, target = ledger.dup, wait_archived(after: name)
       write(0, 'after the recovery target')
-      expect_success(backup(restorer, *command_from_plan(backup(restorer, 'restore', name, '--to-transaction', target))))
+      expect_success(backup(restorer,
+                            *command_from_plan(backup(restorer, 'restore', name, '--to-transaction', target))))
       expect_ledger(expected)
       wait_post_sync_done
     end

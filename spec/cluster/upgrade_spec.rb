@@ -3,7 +3,8 @@
 require_relative 'support/client_load'
 
 # The examples are consecutive steps of one upgrade. A client writes through the proxy throughout.
-RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggregate_failures, order: :defined, type: :cluster do
+RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggregate_failures, order: :defined,
+               type: :cluster do
   ClusterSpec.with_lab_and_client(self, 'upgrade', series: '10.11', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   def check(instance) = ctl(instance, 'upgrade-check').then { |result| [result.status, result.text] }
@@ -13,8 +14,10 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
   it 'reports blockers, and rejects an unsupported option before 11.8 opens the data' do
     wait('upgrade-check to report ready') { check(1) in [0, /Ready for MariaDB 11.8/] }
     with = ->(option) { lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => option }) }
-    expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }.to raise_error(/pre-start.*rejects the option innodb_change_buffer_max: there is no such option/m)
-    expect { lab.deploy(series: '11.8', properties: with.('max_tmp_tables' => 5)) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
+    expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }
+      .to raise_error(/pre-start.*rejects the option innodb_change_buffer_max: there is no such option/m)
+    expect { lab.deploy(series: '11.8', properties: with.('max_tmp_tables' => 5)) }
+      .to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
     expect(files).not_to include('opened-by')
     expect(check(0)).to match([3, /does not start with the option max_tmp_tables. Remove it/])
     rows(1, 'SET GLOBAL innodb_fast_shutdown = 2')
@@ -35,14 +38,17 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
     without_outage('one member back to 10.11') { lab.start(0) }
   end
 
-  it 'upgrades member by member with one rollback, replicates DDL identically across series, and never sends 11.8 data to 10.11' do
-    rows(0, 'CREATE TABLE ledger.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO ledger.prices VALUES (7)')
+  it 'upgrades member by member with one rollback, replicates DDL identically across series, ' \
+     'and never sends 11.8 data to 10.11' do
+    rows(0,
+         'CREATE TABLE ledger.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO ledger.prices VALUES (7)')
     expect(check(0)).to match([3, /These tables have system versioning: ledger.prices/])
     without_outage('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }
     expect(series).to eq(%w[11.8 11.8 10.11])
     [0, 2].each do |on|
       rows(on, "CREATE TABLE ledger.t#{on} (name VARCHAR(9) PRIMARY KEY) CHARACTER SET utf8mb4")
-      expect(lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; SHOW CREATE TABLE ledger.t#{on}") }.uniq.size).to eq(1)
+      expect(lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; SHOW CREATE TABLE ledger.t#{on}") }.uniq.size)
+        .to eq(1)
       write(on, "on mysql/#{on}, between the series")
     end
     without_outage('a member that served on 11.8 rolls back by SST from the last 10.11 member') do

@@ -22,8 +22,14 @@ RSpec.describe 'the user guide', type: :cluster do
     FileUtils.rm_rf(@workstation_dir)
   end
 
-  def items = lab.members.map { |i| rows(i, 'SET wsrep_sync_wait = 1; SELECT item FROM shop.orders ORDER BY id').flatten }
-  def login(password) = lab.exec(0, 'mariadb', '--no-defaults', '--ssl', '-h', 'sql.mariadb-galera.internal', '-u', 'app', "-p#{password}", '-e', 'DO 1')
+  def items
+    lab.members.map { |i| rows(i, 'SET wsrep_sync_wait = 1; SELECT item FROM shop.orders ORDER BY id').flatten }
+  end
+
+  def login(password)
+    lab.exec(0, 'mariadb', '--no-defaults', '--ssl', '-h', 'sql.mariadb-galera.internal', '-u', 'app', "-p#{password}",
+             '-e', 'DO 1')
+  end
 
   it 'deploys a first cluster and connects to it with a verified certificate' do
     reader.follow('tutorials/first-cluster.md', samples: [/HEALTHY/, /mysql-0/, /keyboard.*monitor/m])
@@ -31,13 +37,16 @@ RSpec.describe 'the user guide', type: :cluster do
   end
 
   it 'fails over, loses quorum and recovers without losing a row' do
-    reader.follow('tutorials/survive-an-outage.md', samples: [/DEGRADED.*2 of 3 members synced/m, /DOWN.*monit start mariadb/m, /HEALTHY/, /mouse/])
+    reader.follow('tutorials/survive-an-outage.md',
+                  samples: [/DEGRADED.*2 of 3 members synced/m, /DOWN.*monit start mariadb/m, /HEALTHY/, /mouse/])
     expect(items).to all(eq(%w[keyboard monitor mouse]))
   end
 
   it 'enables backups and restores a dropped table' do
     drop_id = ->(outputs) { outputs.last[/^ *([\d.]+) .*DROP TABLE/, 1] }
-    reader.follow('tutorials/restore-a-dropped-table.md', samples: [/^\d{8}T\S+$/, /DROP TABLE/, /not changed/, /webcam/], placeholders: { 'TRANSACTION_ID' => drop_id })
+    reader.follow('tutorials/restore-a-dropped-table.md',
+                  samples: [/^\d{8}T\S+$/, /DROP TABLE/, /not changed/, /webcam/],
+                  placeholders: { 'TRANSACTION_ID' => drop_id })
     expect(items).to all(eq(%w[keyboard monitor mouse webcam]))
   end
 
@@ -49,10 +58,13 @@ RSpec.describe 'the user guide', type: :cluster do
     last = gtid
     wait("#{last} to be archived") { sleep(1) && backup(2, 'transactions').out.include?(" #{last} ") }
     # The job verifies its first backup about a minute after taking it, and a restore is refused meanwhile.
-    wait('the backup to be verified') { JSON.parse(backup(2, 'list', '--json').out).dig('backups', -1, 'verification', 'passed') }
+    wait('the backup to be verified') do
+      JSON.parse(backup(2, 'list', '--json').out).dig('backups', -1, 'verification', 'passed')
+    end
     wait('the backup job to be idle') { !File.exist?(lab.vm(2).path('/var/vcap/sys/run/backup/run.pid')) }
 
-    placeholders = { 'yesterday 14:00' => ->(_) { "@#{target}" }, 'BACKUP' => ->(outputs) { outputs.last[/backup restore (\d{8}T\S+)/, 1] } }
+    placeholders = { 'yesterday 14:00' => ->(_) { "@#{target}" },
+                     'BACKUP' => ->(outputs) { outputs.last[/backup restore (\d{8}T\S+)/, 1] } }
     reader.follow('how-to/back-up/point-in-time-restore.md', 'Restore to yesterday at 14:00',
                   samples: [/Nothing was changed/, /Restored/, /HEALTHY/], placeholders: placeholders)
     expect(items).to all(eq(%w[keyboard monitor mouse webcam cable]))

@@ -5,7 +5,8 @@ require_relative 'support/writer_helpers'
 
 RSpec.describe 'a change of the writer while members lag', type: :cluster do
   include WriterHelpers
-  properties = ClusterSpec::CLIENT_PROPERTIES.merge('proxy.drain.delay' => '0s', 'proxy.healthcheck.timeout' => '10s', 'mariadb.network_profile' => 'wan')
+  properties = ClusterSpec::CLIENT_PROPERTIES.merge('proxy.drain.delay' => '0s', 'proxy.healthcheck.timeout' => '10s',
+                                                    'mariadb.network_profile' => 'wan')
   ClusterSpec.with_lab(self, 'catchup', ops: ClusterSpec::MINIMAL_WITH_PROXY, properties: properties)
 
   let(:locks) { Hash.new { |all, member| all[member] = Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT) } }
@@ -44,7 +45,9 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     session = connect('proxy/0')
     commit_on_writer_only
     stop = Thread.new { lab.agent(writer).drain }
-    wait('drain to report its wait') { log(writer, 'mariadb/drain.log').match?(/Waiting for \S+ to catch up with #{writer}/) }
+    wait('drain to report its wait') do
+      log(writer, 'mariadb/drain.log').match?(/Waiting for \S+ to catch up with #{writer}/)
+    end
     expect([read_note, session.query('SELECT 1')]).to eq([[writer, '1'], [['1']]])
     locks.each_value(&:close)
     stop.join
@@ -62,7 +65,9 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     wait('the handover to begin') { writer_status(writer)['successor'] }
     commit_on_writer_only
     session.query('COMMIT')
-    wait('the old writer to open again') { writer_status(writer).then { |status| status['phase'] == 'open' && status['term'] > term } }
+    wait('the old writer to open again') do
+      writer_status(writer).then { |status| status['phase'] == 'open' && status['term'] > term }
+    end
     expect(wait('the proxy to serve') { read_note }).to eq([writer, '1'])
     expect(connect('proxy/0').query('SELECT SLEEP(2)')).to eq([['0']])
     locks.each_value(&:close)
@@ -119,7 +124,10 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
     seen = log(others.last, 'galera-agent/galera-agent.log').size
     lab.kill(writer)
     reader = Thread.new { wait('a new writer') { read_note } }
-    wait('the member to report its lag') { !reader.alive? || log(others.last, 'galera-agent/galera-agent.log')[seen..].match?(/writer.step_failed.*not applied all commits/) }
+    wait('the member to report its lag') do
+      !reader.alive? ||
+        log(others.last, 'galera-agent/galera-agent.log')[seen..].match?(/writer.step_failed.*not applied all commits/)
+    end
     locks[others.last].close
     expect(reader.value).to eq([others.last, '1'])
     locks.each_value(&:close)
@@ -127,7 +135,9 @@ RSpec.describe 'a change of the writer while members lag', type: :cluster do
   end
 
   it 'changes the network profile in a rolling deploy' do
-    periods = -> { lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/evs.keepalive_period = (\S+);/, 1] }.uniq }
+    periods = lambda do
+      lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/evs.keepalive_period = (\S+);/, 1] }.uniq
+    end
     expect(periods.call).to eq(['PT1S'])
     client = Lab::LedgerWriter.new(lab, 'proxy/0', user: 'client', password: 'secret', ledger: ledger).start
     lab.deploy(properties: properties.merge('mariadb.network_profile' => 'lan'), first: 3)

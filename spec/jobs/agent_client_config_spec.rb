@@ -11,11 +11,15 @@ RSpec.describe 'Jobs that call the agents', type: :rendering do
            %w[offered used required].map { |mode| { 'tls' => tls.merge('mode' => mode) } }
 
   # Strips the job directory from paths, because each job has its own copy of the certificates.
-  def config(job, file, agent = {}) = JSON.parse(render(job, "config/#{file}.yml", links: links(agent: agent)).gsub(%r{/var/vcap/jobs/[a-z-]+}, ''))
+  def config(job, file, agent = {})
+    JSON.parse(render(job, "config/#{file}.yml", links: links(agent: agent)).gsub(%r{/var/vcap/jobs/[a-z-]+}, ''))
+  end
 
   config_files.each do |job, file|
     it "#{job} has the same agent client settings as member.yml" do
-      agents.each { |agent| expect(config(job, file, agent).fetch('agents')).to eq(config('mariadb', 'member', agent).fetch('agents')) }
+      agents.each do |agent|
+        expect(config(job, file, agent).fetch('agents')).to eq(config('mariadb', 'member', agent).fetch('agents'))
+      end
     end
 
     it "#{job} has the same member list as member.yml" do

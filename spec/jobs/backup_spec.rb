@@ -5,7 +5,10 @@ require_relative 'support/rendering'
 
 RSpec.describe 'job backup', type: :rendering do
   def check_backup_config(properties)
-    _, stderr, status = check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: Rendering::LOCAL_BACKUPS.merge(properties)))
+    _, stderr, status = check_config(
+      'galera-backup',
+      render('backup', 'config/galera-backup.yml', properties: Rendering::LOCAL_BACKUPS.merge(properties))
+    )
     [status.exitstatus, stderr]
   end
 
@@ -22,13 +25,18 @@ RSpec.describe 'job backup', type: :rendering do
     { 'encryption' => { 'identity' => identity } } => 'nothing would be encrypted',
     { 'encryption' => { 'recipients' => [recipient] }, 'verify_schedule' => '0 5 * * *' } => 'needs encryption.identity'
   }.each do |properties, message|
-    it("rejects an invalid configuration with: #{message}", :executables) { expect(check_backup_config(properties)).to match([2, include(message).and(satisfy { |stderr| !stderr.include?('KEY-1') })]) }
+    it("rejects an invalid configuration with: #{message}", :executables) do
+      expect(check_backup_config(properties))
+        .to match([2, include(message).and(satisfy { |stderr| !stderr.include?('KEY-1') })])
+    end
   end
 
   variables = { 'public_key' => recipient, 'private_key' => identity, 's3_endpoint' => 'https://s3.example.com',
                 'azure_account_key' => ['x' * 64].pack('m0') }
 
-  def rendered_storage(properties) = JSON.parse(render('backup', 'config/galera-backup.yml', properties: properties))['storage']
+  def rendered_storage(properties)
+    JSON.parse(render('backup', 'config/galera-backup.yml', properties: properties))['storage']
+  end
 
   %w[s3 azure].each do |back_end|
     it "accepts the properties from backup-#{back_end}.yml, also with binlog archiving", :executables do
@@ -36,13 +44,17 @@ RSpec.describe 'job backup', type: :rendering do
       ops = YAML.safe_load(text.gsub(/\(\(backup_(\w+)\)\)/) { variables.fetch(Regexp.last_match(1), 'name').to_json })
       properties = ops.to_h { |op| [op['path'][%r{name=backup/properties/(\w+)}, 1], op['value']] }
       binlogs = links(mariadb: { 'binlog' => { 'enabled' => true, 'gtid_mode' => true } })
-      expect { render('backup', 'validation/backup', properties: properties.merge(Rendering::BACKUP_KEY, 'archive_binlogs' => true), links: binlogs) }.not_to raise_error
+      expect do
+        render('backup', 'validation/backup',
+               properties: properties.merge(Rendering::BACKUP_KEY, 'archive_binlogs' => true), links: binlogs)
+      end.not_to raise_error
       expect(rendered_storage(properties).keys).to eq([back_end])
       expect(check_backup_config(properties)).to eq([0, ''])
     end
   end
 
   it 'lets pre-stop succeed with an unusable configuration, so that a deploy can fix it', :executables do
-    expect(Open3.capture2e(Rendering.program('galera-backup'), '--config', '/nonexistent.yml', 'pre-stop').last).to be_success
+    expect(Open3.capture2e(Rendering.program('galera-backup'), '--config', '/nonexistent.yml', 'pre-stop').last)
+      .to be_success
   end
 end

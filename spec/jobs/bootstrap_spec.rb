@@ -18,8 +18,11 @@ RSpec.describe 'job bootstrap', type: :rendering do
   end
 
   it 'renders configurations that galera-bootstrap accepts', :executables do
-    tls = { 'tls' => { 'ca' => 'CA', 'server_name' => 'x', 'client' => { 'certificate' => 'C', 'private_key' => 'K' } } }
-    [links, links(count: 1), links(agent: tls), links(agent: { 'password' => Rendering::SPECIAL_CHARS })].each do |given|
+    tls = {
+      'tls' => { 'ca' => 'CA', 'server_name' => 'x', 'client' => { 'certificate' => 'C', 'private_key' => 'K' } }
+    }
+    [links, links(count: 1), links(agent: tls), links(agent: { 'password' => Rendering::SPECIAL_CHARS })]
+      .each do |given|
       _out, err, status = check_config('galera-bootstrap', JSON.dump(errand(links: given, index: 0)))
       expect([status.exitstatus, err]).to eq([0, ''])
     end

@@ -6,7 +6,9 @@ require_relative '../../ci/chaos.d/workload'
 
 RSpec.describe 'the checks of the chaos test' do
   describe Chaos::AcceptedLosses do
-    def write(at:, max_seqno: 50, member: 'mysql/0') = Chaos::Ledger::Write.new(at: Time.at(at), max_seqno: max_seqno, member: member)
+    def write(at:, max_seqno: 50, member: 'mysql/0')
+      Chaos::Ledger::Write.new(at: Time.at(at), max_seqno: max_seqno, member: member)
+    end
 
     it 'accepts only the writes that a forced bootstrap left behind' do
       subject.add_forced_bootstrap(seqno: 40, at: Time.at(100))
@@ -32,7 +34,8 @@ RSpec.describe 'the checks of the chaos test' do
     end
 
     it 'reports a position that falls within one process' do
-      expect(failures_for([7, 20], [7, nil], [7, 9])).to eq(['the position of mysql/0 fell from 20 to 9 (start_argument)'])
+      expect(failures_for([7, 20], [7, nil], [7, 9]))
+        .to eq(['the position of mysql/0 fell from 20 to 9 (start_argument)'])
       expect(failures_for([7, 20], [7, 20], [8, 9])).to eq([])
     end
 

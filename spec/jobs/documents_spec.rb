@@ -17,7 +17,9 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR)
 
   # Returns path => matches of the pattern, for the files that have any.
-  define_method(:scan_files) { |pattern, paths = (texts + sources)| paths.to_h { |path| [path, read(path).scan(pattern).uniq] }.reject { |_, found| found.empty? } }
+  define_method(:scan_files) do |pattern, paths = (texts + sources)|
+    paths.to_h { |path| [path, read(path).scan(pattern).uniq] }.reject { |_, found| found.empty? }
+  end
 
   def job_spec(job)
     path = "jobs/#{job}/spec"
@@ -39,7 +41,11 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     found = scan_files(%r{/var/vcap/jobs/([a-z-]+)/((?:bin|config)/[A-Za-z0-9_./-]*[a-z])})
     expect(found).to include('src/guide/reference/files.md')
     # The migration guides name the jobs of other releases.
-    missing = found.transform_values { |all| all.reject { |job, file| %w[any pxc-mysql mysql].include?(job) || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") } } }
+    missing = found.transform_values do |all|
+      all.reject do |job, file|
+        %w[any pxc-mysql mysql].include?(job) || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") }
+      end
+    end
     expect(missing.reject { |_, all| all.empty? }).to eq({})
   end
 
@@ -72,8 +78,12 @@ RSpec.describe 'References in documents and messages', type: :rendering do
         prose = options.empty? && (!path.end_with?('.md') || generated?(path))
         next if prose && !known.include?(first)
         next "#{path}: galera-ctl #{first}" unless known.include?(first)
+
         subcommands = help(first)[/Commands:(.*?)Options:/m].to_s.scan(/^  ([a-z-]+)  /).flatten
-        next "#{path}: galera-ctl #{first} #{second}" unless prose || second.nil? || subcommands.empty? || subcommands.include?(second)
+        unless prose || second.nil? || subcommands.empty? || subcommands.include?(second)
+          next "#{path}: galera-ctl #{first} #{second}"
+        end
+
         help_text = second && help(first).match?(/^  #{second}  /) ? help(first, second) : help(first)
         missing = options.scan(/--[a-z-]+/).reject { |option| help_text.include?(option) }
         "#{path}: galera-ctl #{first} #{missing.join(' ')}" unless missing.empty?
@@ -84,19 +94,26 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   it 'keep help texts within 80 columns', :executables do
     commands = help[/Everyday commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten - ['help']
-    helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
+    helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } +
+            %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
     helps += [[galera_ctl, 'member', 'out']]
-    wide = helps.to_h { |command| [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }] }
+    wide = helps.to_h do |command|
+      [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }]
+    end
     expect(wide.reject { |_, lines| lines.empty? }).to eq({})
   end
 
   it 'include man pages and shell completions', :executables do
     Dir.mktmpdir do |share|
       expect(system([galera_ctl, 'mariadb-galera'], 'manuals', share)).to be(true)
-      expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1")).to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
+      expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1"))
+        .to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
       expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-ctl])
-      tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
-      { 'galera-ctl swi' => 'switchover', 'galera-ctl maintenance on --rea' => '--reason', 'galera-ctl backup restore --conf' => '--confirm-data-loss --config', 'galera-ctl hea' => '' }.each do |typed, word|
+      tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); ' \
+            '$(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
+      { 'galera-ctl swi' => 'switchover', 'galera-ctl maintenance on --rea' => '--reason',
+        'galera-ctl backup restore --conf' => '--confirm-data-loss --config',
+        'galera-ctl hea' => '' }.each do |typed, word|
         script = "#{share}/bash-completion/completions/#{typed.split.first}.bash"
         expect(Open3.capture2e('bash', '-c', tab, script, *typed.split).first.strip).to eq(word)
       end
@@ -117,12 +134,16 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     crate_root = File.join(*path.split('/').first(2), 'lib.rs')
     is_test_crate = File.exist?(File.join(RELEASE_DIR, crate_root)) && read(crate_root).match?(/^#!\[cfg\(test\)\]$/)
     return read(path) if is_test_crate || path.match?(%r{/tests/|[/_]tests\.rs\z})
+
     read(path).scan(/^#\[cfg\(test\)\]\n(?:pub\S* )?mod \w+ \{$.*?^\}$/m).join("\n")
   end
 
   it 'cover every requirement, and nothing else, in the `Covers:` comments of tests' do
-    tests = sources.map { |path| rust_test_code(path) } + Dir.glob('spec/**/*.rb', base: RELEASE_DIR).map { |path| read(path) }
-    covered = tests.flat_map { |text| text.scan(%r{^ *(?:#|//) Covers: (.*)}).flatten }.flat_map { |tags| tags.split(', ') }
+    tests = sources.map { |path| rust_test_code(path) } +
+            Dir.glob('spec/**/*.rb', base: RELEASE_DIR).map { |path| read(path) }
+    covered = tests
+      .flat_map { |text| text.scan(%r{^ *(?:#|//) Covers: (.*)}).flatten }
+      .flat_map { |tags| tags.split(', ') }
     expect(covered.uniq).to match_array(requirements)
   end
 
@@ -131,7 +152,9 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     tests = sources + Dir.glob('spec/**/*_spec.rb', base: RELEASE_DIR)
     used = tests.reject { |path| path.include?('fixtures') }.to_h do |path|
       text = read(path)
-      [path, text.scan(/(?<![\w%])[ABCDGHKQRST]\d{1,2}(?=[,:) ]|$)/) + text.scan(/\bfn ((?:[a-z]\d+_)+)/).flatten.flat_map { |codes| codes.upcase.split('_') }]
+      [path,
+       text.scan(/(?<![\w%])[ABCDGHKQRST]\d{1,2}(?=[,:) ]|$)/) +
+         text.scan(/\bfn ((?:[a-z]\d+_)+)/).flatten.flat_map { |codes| codes.upcase.split('_') }]
     end
     expect(used.transform_values { |codes| codes.uniq - known }.reject { |_, codes| codes.empty? }).to eq({})
   end
@@ -139,19 +162,23 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'name only repository files that exist' do
     path = %r{(?:/[\w-]+(?:\.[\w-]+)*)++(?![*/\{.]\S)}
     in_documents = scan_files(/(?:^|[\s`(])((?:ci|templates|docs|spec|src)#{path})/, texts)
-    in_code = scan_files(%r{(?<![\w/])((?:docs|src/guide)#{path})}, sources + Dir.glob('{ci,jobs,spec,src}/**/*.{rb,erb,yml}', base: RELEASE_DIR))
+    in_code = scan_files(%r{(?<![\w/])((?:docs|src/guide)#{path})},
+                         sources + Dir.glob('{ci,jobs,spec,src}/**/*.{rb,erb,yml}', base: RELEASE_DIR))
     expect(in_documents.values.flatten).to include('ci/test', 'templates/ops/no-tls.yml')
     expect(in_code.values.flatten).to include('src/guide/reference/exit-codes.md')
     # Skip placeholders such as `spec/NAME_spec.rb`.
     missing = in_documents.merge(in_code).flat_map do |source, files|
-      files.flatten.grep_v(%r{/(?!README|SUMMARY)[A-Z]{3}}).reject { |file| File.exist?(File.join(RELEASE_DIR, file)) }.map { |file| "#{source}: #{file}" }
+      files.flatten.grep_v(%r{/(?!README|SUMMARY)[A-Z]{3}})
+        .reject { |file| File.exist?(File.join(RELEASE_DIR, file)) }
+        .map { |file| "#{source}: #{file}" }
     end
     expect(missing).to eq([])
   end
 
   it 'leave only the commands that a contributor types at the top of ci/' do
     commands = %w[bench chaos demo lab release setup test]
-    expect(Dir.children(File.join(RELEASE_DIR, 'ci')) - commands.map { |name| "#{name}.d" }).to match_array([*commands, 'pipeline.yml'])
+    expect(Dir.children(File.join(RELEASE_DIR, 'ci')) - commands.map { |name| "#{name}.d" })
+      .to match_array([*commands, 'pipeline.yml'])
   end
 
   it 'list every ops file' do
@@ -160,12 +187,17 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'explain exactly the diagnosis, member, warning and health codes that exist' do
-    codes = ->(enum) { read('src/diagnostics/diagnosis/codes.rs')[/^pub enum #{enum} \{.*?^\}/m].scan(/^    (\w+),$/).flatten }
+    codes = lambda do |enum|
+      read('src/diagnostics/diagnosis/codes.rs')[/^pub enum #{enum} \{.*?^\}/m].scan(/^    (\w+),$/).flatten
+    end
     first_column = ->(table) { table.scan(/^\| (`[^|]*)\|/).join.scan(/`([\w -]+)`/).flatten }
-    sections = book.grep(%r{/troubleshooting/}).flat_map { |page| outside_code_blocks(page).scan(/^## ([A-Z]\w+)$/).flatten }
+    sections = book.grep(%r{/troubleshooting/}).flat_map do |page|
+      outside_code_blocks(page).scan(/^## ([A-Z]\w+)$/).flatten
+    end
     expect(sections).to match_array(%w[ClusterCode MemberCode WarningCode].flat_map(&codes).uniq - %w[Healthy MemberOk])
     health_codes = read('src/protocol/rules/health.rs')[/fn code\(.*?^    \}/m].scan(/=> "(.*)"/).flatten
-    expect(first_column[read('src/guide/reference/http-api.md')[/^### Health codes.*?^## /m]]).to match_array(health_codes)
+    expect(first_column[read('src/guide/reference/http-api.md')[/^### Health codes.*?^## /m]])
+      .to match_array(health_codes)
   end
 
   it 'describe the same request bodies as openapi.yaml' do
@@ -173,7 +205,9 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     documented = read('src/guide/reference/http-api.md').scan(%r{^\| `POST (/v1/[a-z/-]+)` \| `\{(.*?)\}` \|}).to_h
     expect(documented.keys).to include('/v1/start', '/v1/fence', '/v1/maintenance')
     names = ->(schema) { schema.fetch('properties').keys }
-    schemas = documented.keys.to_h { |path| [path, paths.dig(path, 'post', 'requestBody', 'content', 'application/json', 'schema')] }
+    schemas = documented.keys.to_h do |path|
+      [path, paths.dig(path, 'post', 'requestBody', 'content', 'application/json', 'schema')]
+    end
     wrong = documented.reject { |path, body| body.split(', ').sort == names.call(schemas[path]).sort }
     expect(wrong).to eq({})
   end
@@ -183,15 +217,28 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'link only to files and headings that exist, and never out of the book' do
-    anchors = ->(path) { outside_code_blocks(path).scan(/^#+ (.*)/).flatten.map { |heading| heading.downcase.gsub(/[^\w -]/, '').tr(' ', '-') } }
-    links = pages.to_h { |path| [path, outside_code_blocks(path).scan(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/).uniq] }
+    anchors = lambda do |path|
+      outside_code_blocks(path).scan(/^#+ (.*)/).flatten.map do |heading|
+        heading.downcase.gsub(/[^\w -]/, '').tr(' ', '-')
+      end
+    end
+    links = pages.to_h do |path|
+      [path, outside_code_blocks(path).scan(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/).uniq]
+    end
     expect(links['SECURITY.md']).to include(['src/guide/reference/limitations.md', 'security'])
     broken = links.flat_map do |source, targets|
       targets.filter_map do |file, anchor|
         target = file.empty? ? source : Pathname(source).dirname.join(file).cleanpath.to_s
         # mdBook publishes only the files under src/guide, and has no directory listings.
-        exists = book.include?(source) ? target.start_with?('src/guide/') && File.file?(File.join(RELEASE_DIR, target)) : File.exist?(File.join(RELEASE_DIR, target))
-        "#{source}: #{[file, *anchor].join('#')}" unless exists && (anchor.nil? || anchors.call(target).include?(anchor))
+        exists =
+          if book.include?(source)
+            target.start_with?('src/guide/') && File.file?(File.join(RELEASE_DIR, target))
+          else
+            File.exist?(File.join(RELEASE_DIR, target))
+          end
+        unless exists && (anchor.nil? || anchors.call(target).include?(anchor))
+          "#{source}: #{[file, *anchor].join('#')}"
+        end
       end
     end
     expect(broken).to eq([])
@@ -199,42 +246,57 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   it 'list every page of the book once in SUMMARY.md' do
     listed = read('src/guide/SUMMARY.md').scan(/\]\((.*?)\)/).flatten.map { |page| "src/guide/#{page}" }
-    expect(unlisted: book - listed - ['src/guide/SUMMARY.md'], repeated: listed.select { |page| listed.count(page) > 1 }).to eq(unlisted: [], repeated: [])
+    expect(unlisted: book - listed - ['src/guide/SUMMARY.md'],
+           repeated: listed.select { |page| listed.count(page) > 1 }).to eq(unlisted: [], repeated: [])
   end
 
   it 'use the standard terms' do
     standard_terms = {
       /full cop(y|ies)/ => 'SST', /incarnation|lineage/ => 'epoch', /(set|sets|stands?) aside/ => 'quarantine or drain',
-      /(give|gives|given|giving) up/ => 'abort or discard', /a person|whoever|somebody/ => 'an operator, or the component',
-      /by (itself|themselves)/ => 'automatically', /by hand/ => 'manually', /patience/ => 'timeout', /stands? still/ => 'stall',
-      /voted out/ => 'inconsistent', /proven backups?/ => 'verified backup', /storms?/ => 'chaos test', /mend(s|ed)?/ => 'fix',
-      /anew/ => 'again', /in vain/ => 'without result', /for good/ => 'permanently', /go(es)? on from/ => 'bootstrap from'
+      /(give|gives|given|giving) up/ => 'abort or discard',
+      /a person|whoever|somebody/ => 'an operator, or the component',
+      /by (itself|themselves)/ => 'automatically', /by hand/ => 'manually', /patience/ => 'timeout',
+      /stands? still/ => 'stall',
+      /voted out/ => 'inconsistent', /proven backups?/ => 'verified backup', /storms?/ => 'chaos test',
+      /mend(s|ed)?/ => 'fix',
+      /anew/ => 'again', /in vain/ => 'without result', /for good/ => 'permanently',
+      /go(es)? on from/ => 'bootstrap from'
     }
     found = pages.flat_map do |path|
       prose = outside_code_blocks(path).gsub(/`[^`]*`/, '').gsub(/\s+/, ' ')
-      standard_terms.filter_map { |phrase, term| "#{path}: write '#{term}' instead of '#{Regexp.last_match(0)}'" if prose =~ /\b(?:#{phrase.source})\b/i }
+      standard_terms.filter_map do |phrase, term|
+        "#{path}: write '#{term}' instead of '#{Regexp.last_match(0)}'" if prose =~ /\b(?:#{phrase.source})\b/i
+      end
     end
     expect(found).to eq([])
   end
 
-  # Add names that belong to MariaDB, BOSH or an example to `foreign`. The migration guides name other releases' properties.
+  # Add names that belong to MariaDB, BOSH or an example to `foreign`. The migration guides name other releases'
+  # properties.
   it 'name only properties, variables and log events that occur in the release' do
-    code = (sources + Dir.glob('{jobs/*/{spec,templates/**/*.erb},templates/**/*.yml}', base: RELEASE_DIR)).map { |path| read(path) }.join("\n")
+    code = (sources + Dir.glob('{jobs/*/{spec,templates/**/*.erb},templates/**/*.yml}', base: RELEASE_DIR))
+      .map { |path| read(path) }.join("\n")
     known = code.scan(/[a-z][\w.]*\w/).flat_map { |name| [name, *name.split('.')] }.to_set
     known += %w[down_recoverable down_needs_operator] # Serde derives these from enum variants.
     foreign = /\A(wsrep_|innodb_|evs\.|shop\.)|\A(health\.enabled|honor_labels|migrated_from|concatenate_cas)\z/
     handwritten = book.grep_v(%r{/how-to/migrate/}).reject { |path| generated?(path) }
     names = scan_files(/`([a-z][a-z0-9]*(?:[._][a-z0-9]+)+)(?:: [^`]*)?`/, handwritten).transform_values(&:flatten)
     expect(names.values.flatten).to include('gcache_size', 'drain.timeout', 'proxy.writer')
-    unknown = names.transform_values { |all| all.grep_v(foreign).grep_v(/\.(yml|log|json|jsonl|md|pem|sql|txt|html|gz|com|internal)\z/).reject { |name| known.include?(name) } }
+    unknown = names.transform_values do |all|
+      all.grep_v(foreign).grep_v(/\.(yml|log|json|jsonl|md|pem|sql|txt|html|gz|com|internal)\z/)
+        .reject { |name| known.include?(name) }
+    end
     expect(unknown.reject { |_, all| all.empty? }).to eq({})
   end
 
   it 'name only properties that the job has' do
-    in_sentences = scan_files(/`([a-z_.]+)`\s+(?:property\s+)?o[fn]\s+(?:job\s+`([a-z-]+)`|the\s+`([a-z-]+)`\s+job)/, book).values.flatten(1).map { |name, *job| [job.compact.first, name] }
+    in_sentences = scan_files(/`([a-z_.]+)`\s+(?:property\s+)?o[fn]\s+(?:job\s+`([a-z-]+)`|the\s+`([a-z-]+)`\s+job)/,
+                              book).values.flatten(1).map { |name, *job| [job.compact.first, name] }
     in_ops_files = scan_files(%r{/jobs/name=([a-z-]+)\??/properties\??/([a-z0-9_]+)}, book).values.flatten(1)
     named = (in_sentences + in_ops_files).select { |job, _| job_spec(job).any? }
     expect(named).to include(%w[mariadb max_connections], %w[proxy max_connections])
-    expect(named.reject { |job, name| job_spec(job)['properties'].keys.any? { |p| p == name || p.start_with?("#{name}.") } }).to eq([])
+    expect(named.reject do |job, name|
+      job_spec(job)['properties'].keys.any? { |p| p == name || p.start_with?("#{name}.") }
+    end).to eq([])
   end
 end

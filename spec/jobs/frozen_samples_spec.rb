@@ -9,7 +9,9 @@ RSpec.describe 'The frozen samples' do
       files = Dir.glob('**/*', base: dir).select { |file| File.file?(File.join(dir, file)) } - ['SHA256SUMS']
       actual = files.to_h { |file| [file, Digest::SHA256.file(File.join(dir, file)).hexdigest] }
       changed = ((actual.to_a - recorded.to_a) + (recorded.to_a - actual.to_a)).map(&:first).uniq
-      expect(changed).to be_empty, "Deployed releases have written these formats, so change the code instead (docs/development/formats.md): #{changed}"
+      expect(changed).to be_empty,
+                         'Deployed releases have written these formats, ' \
+                         "so change the code instead (docs/development/formats.md): #{changed}"
     end
   end
 end

@@ -9,7 +9,8 @@ RSpec.describe 'An instance with an IPv6 address', type: :rendering do
       it "is rejected by job #{name} if it is #{which}" do
         given = links.merge('arbitrator' => arbitrator_link)
         given[name]['instances'][index]['address'] = 'fd00::4'
-        expect { render_job(name, links: given, index: 1) }.to raise_error(%r{#{group}/#{index} has the IPv6 address fd00::4\. Use a network with IPv4 addresses})
+        expect { render_job(name, links: given, index: 1) }
+          .to raise_error(%r{#{group}/#{index} has the IPv6 address fd00::4\. Use a network with IPv4 addresses})
       end
     end
   end

@@ -19,6 +19,7 @@ RSpec.describe 'Log events' do
       # log_startup_failure builds the name PROGRAM.failed in a variable.
       name = name.include?('&event,') ? 'PROGRAM.failed' : name[/"(.+)"/, 1]&.sub('{event_prefix}', 'PROGRAM')
       raise "the event name must be a literal: log::#{function}#{body}" unless name
+
       event = all[name] ||= { levels: [], fields: [] }
       event[:levels] |= [level]
       event[:fields] |= fields.scan(/(?<![\w!])\(\s*"(\w+)",/).flatten
@@ -50,8 +51,10 @@ RSpec.describe 'Log events' do
   end
 
   it 'have the level of their severity' do
-    levels = events.slice('quorum.lost', 'maintenance.off', 'binlog_archive.paused', 'proxy.haproxy_exited').transform_values { |event| event[:levels] }
-    expect(levels).to eq('quorum.lost' => ['ERROR'], 'maintenance.off' => ['INFO'], 'binlog_archive.paused' => ['WARN'], 'proxy.haproxy_exited' => ['ERROR'])
+    levels = events.slice('quorum.lost', 'maintenance.off', 'binlog_archive.paused', 'proxy.haproxy_exited')
+      .transform_values { |event| event[:levels] }
+    expect(levels).to eq('quorum.lost' => ['ERROR'], 'maintenance.off' => ['INFO'], 'binlog_archive.paused' => ['WARN'],
+                         'proxy.haproxy_exited' => ['ERROR'])
   end
 
   it 'are listed in src/guide/reference/log-events.md' do

@@ -10,10 +10,14 @@ RSpec.describe 'templates/', type: :rendering do
   deployment = File.join(directory, 'deployment.yml')
 
   define_method(:manifest_with) do |*names|
-    manifest = Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml'))
+    manifest = Lab::Manifest.new(deployment, ops: ops.values_at(*names),
+                                 variables_file: File.join(@directory, 'variables.yml'))
     manifest.instance_variable_get(:@tree)
   end
-  define_method(:interpolated_groups) { |*names| Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml')).groups }
+  define_method(:interpolated_groups) do |*names|
+    Lab::Manifest
+      .new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml')).groups
+  end
 
   # Generating keys is slow, so all examples share one variables file.
   before(:context) { @directory = Dir.mktmpdir }
@@ -21,16 +25,25 @@ RSpec.describe 'templates/', type: :rendering do
 
   def undeclared(...) = JobTemplates.undeclared(...)
 
-  def strings(node) = node.is_a?(Hash) ? node.flat_map { |pair| strings(pair) } : node.is_a?(Array) ? node.flat_map { |n| strings(n) } : [node.to_s]
+  def strings(node)
+    if node.is_a?(Hash)
+      node.flat_map { |pair| strings(pair) }
+    else
+      node.is_a?(Array) ? node.flat_map { |n| strings(n) } : [node.to_s]
+    end
+  end
 
   def mariadb(*names) = interpolated_groups(*names).first['jobs'].find { |j| j['name'] == 'mariadb' }['properties']
 
-  Dir.glob('{tutorials,how-to/{deploy,use,operate,secure,back-up}}/*.md', base: File.join(RELEASE_DIR, 'src/guide')).each do |page|
+  Dir.glob('{tutorials,how-to/{deploy,use,operate,secure,back-up}}/*.md', base: File.join(RELEASE_DIR, 'src/guide'))
+    .each do |page|
     GuidePage.new(page).blocks.select { |block| block.code.start_with?('- type:') }.each do |block|
       it "accepts the ops file under \"#{block.heading}\" in #{page}" do
         # The operator sets this variable by hand.
-        File.write(file = File.join(@directory, 'guide.yml'), block.code.sub('((galera_agent_previous_password))', 'previous'))
-        groups = Lab::Manifest.new(deployment, ops: [*ops.values_at('backup', 'backup-local'), file], variables_file: File.join(@directory, 'variables.yml')).groups
+        File.write(file = File.join(@directory, 'guide.yml'),
+                   block.code.sub('((galera_agent_previous_password))', 'previous'))
+        groups = Lab::Manifest.new(deployment, ops: [*ops.values_at('backup', 'backup-local'), file],
+                                   variables_file: File.join(@directory, 'variables.yml')).groups
         groups.flat_map { |group| group['jobs'] }.each do |job|
           declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys
           expect(undeclared(declared, job['properties'] || {})).to eq([])
@@ -41,10 +54,14 @@ RSpec.describe 'templates/', type: :rendering do
   end
 
   # Pairs that contradict each other.
-  exclusive = [%w[backup-binlogs backup-local], %w[colocated-proxy no-proxy], *ops.keys.grep(/\Atls-/).map { |name| ['no-tls', name] }]
-  # No ops file, each one, each pair, and the largest sets. Conflicts show up in pairs, and all subsets would be thousands.
+  exclusive = [%w[backup-binlogs backup-local], %w[colocated-proxy no-proxy],
+               *ops.keys.grep(/\Atls-/).map { |name| ['no-tls', name] }]
+  # No ops file, each one, each pair, and the largest sets. Conflicts show up in pairs, and all subsets would be
+  # thousands.
   combinations = (0..2).flat_map { |n| ops.keys.sort.combination(n).to_a }
-  combinations += %w[colocated-proxy no-proxy].product([['no-tls'], ops.keys.grep(/\Atls-/)]).map { |excluded| ops.keys.sort - excluded.flatten - ['backup-local'] }
+  combinations += %w[colocated-proxy no-proxy].product([['no-tls'], ops.keys.grep(/\Atls-/)]).map do |excluded|
+    ops.keys.sort - excluded.flatten - ['backup-local']
+  end
   combinations.reject! { |names| exclusive.any? { |pair| (pair - names).empty? } }
   combinations.reject! { |names| names.any?(/\Abackup-/) && !names.include?('backup') }
   combinations.each do |names|
@@ -64,7 +81,8 @@ RSpec.describe 'templates/', type: :rendering do
         signed_by = tree['variables'].to_h { |v| [v['name'], v.dig('options', 'ca')] }.compact
         expect(used - defined).to eq([])
         expect(defined - used - signed_by.values).to eq([])
-        expect(signed_by.select { |name, ca| defined.index(ca).nil? || defined.index(ca) > defined.index(name) }).to eq({})
+        expect(signed_by.select { |name, ca| defined.index(ca).nil? || defined.index(ca) > defined.index(name) })
+          .to eq({})
       end
 
       it 'renders' do
@@ -79,35 +97,63 @@ RSpec.describe 'templates/', type: :rendering do
 
   # Renders each job for the first instance of its group, with the links that the other jobs provide.
   def render_all(groups)
-    instances_of = ->(group) { Array.new(group['instances']) { |n| { 'name' => group['name'], 'index' => n, 'id' => "#{group['name']}-#{n}", 'address' => "10.0.0.#{n}" } } }
+    instances_of = lambda do |group|
+      Array.new(group['instances']) do |n|
+        { 'name' => group['name'], 'index' => n, 'id' => "#{group['name']}-#{n}", 'address' => "10.0.0.#{n}" }
+      end
+    end
     links = groups.flat_map { |g| g['jobs'].map { |j| [g, j] } }.flat_map do |group, given|
       provider = job(given['name'])
-      provider.provides.map { |link, declared| [link, { 'instances' => instances_of.(group), 'properties' => provider.shared(declared, given['properties'] || {}) }] }
+      provider.provides.map do |link, declared|
+        [link,
+         { 'instances' => instances_of.(group), 'properties' => provider.shared(declared, given['properties'] || {}) }]
+      end
     end
     groups.flat_map do |group|
-      group['jobs'].map { |j| [j['name'], render_job(j['name'], properties: j['properties'] || {}, links: links.to_h, spec: instances_of.(group).first)] }
+      group['jobs'].map do |j|
+        [j['name'],
+         render_job(j['name'], properties: j['properties'] || {}, links: links.to_h, spec: instances_of.(group).first)]
+      end
     end.to_h
   end
 
   it 'cf-deployment.yml replaces the database jobs of cf-deployment and renders' do
-    databases = %w[cc credhub diego locket network_connectivity network_policy routing_api uaa].map { |name| "#{name}_database_password" }
-    pxc_passwords = %w[admin cluster_health galera_healthcheck_endpoint galera_healthcheck].map { |name| "cf_mysql_mysql_#{name}_password" }
+    databases = %w[cc credhub diego locket network_connectivity network_policy routing_api uaa].map do |name|
+      "#{name}_database_password"
+    end
+    pxc_passwords = %w[admin cluster_health galera_healthcheck_endpoint galera_healthcheck].map do |name|
+      "cf_mysql_mysql_#{name}_password"
+    end
     certificates = %w[galera_server_certificate mysql_server_certificate].map do |name|
       { 'name' => name, 'type' => 'certificate', 'options' => { 'ca' => 'pxc_galera_ca', 'common_name' => name } }
     end
-    controllers = { 'api' => %w[cloud_controller_ng], 'cc-worker' => %w[cloud_controller_worker], 'scheduler' => %w[cloud_controller_clock cc_deployment_updater] }
-    controller_groups = controllers.map { |group, jobs| { 'name' => group, 'jobs' => jobs.map { |job| { 'name' => job, 'properties' => { 'ccdb' => {} } } } } }
+    controllers = { 'api' => %w[cloud_controller_ng], 'cc-worker' => %w[cloud_controller_worker],
+                    'scheduler' => %w[cloud_controller_clock cc_deployment_updater] }
+    controller_groups = controllers.map do |group, jobs|
+      { 'name' => group, 'jobs' => jobs.map { |job| { 'name' => job, 'properties' => { 'ccdb' => {} } } } }
+    end
     stub = {
       'name' => 'cf', 'releases' => [{ 'name' => 'pxc' }],
-      'instance_groups' => [{ 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] }, *controller_groups],
-      'variables' => [*databases, *pxc_passwords, 'cf_mysql_proxy_api_password'].map { |name| { 'name' => name, 'type' => 'password' } } +
-                     %w[pxc_galera_ca metric_scraper_ca].map { |name| { 'name' => name, 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => name } } } +
+      'instance_groups' => [
+        { 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] },
+        *controller_groups
+      ],
+      'variables' => [*databases, *pxc_passwords, 'cf_mysql_proxy_api_password'].map do |name|
+        { 'name' => name, 'type' => 'password' }
+      end +
+                     %w[pxc_galera_ca metric_scraper_ca].map do |name|
+                       { 'name' => name, 'type' => 'certificate',
+                         'options' => { 'is_ca' => true, 'common_name' => name } }
+                     end +
                      certificates
     }
     File.write(manifest = File.join(@directory, 'cf.yml'), stub.to_yaml)
-    cf = Lab::Manifest.new(manifest, ops: [File.join(directory, 'cf-deployment.yml')], variables_file: File.join(@directory, 'cf-variables.yml'))
+    cf = Lab::Manifest.new(manifest, ops: [File.join(directory, 'cf-deployment.yml')],
+                           variables_file: File.join(@directory, 'cf-variables.yml'))
     database, *others = cf.groups
-    expect(others.flat_map { |group| group['jobs'] }.map { |job| job.dig('properties', 'ccdb', 'connection_validation_timeout') }).to eq([-1] * 4)
+    expect(others
+             .flat_map { |group| group['jobs'] }
+             .map { |job| job.dig('properties', 'ccdb', 'connection_validation_timeout') }).to eq([-1] * 4)
     database['jobs'].each do |job|
       declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys
       expect([job['release'], undeclared(declared, job['properties'] || {})]).to eq(['mariadb-galera', []]), job['name']
@@ -115,12 +161,17 @@ RSpec.describe 'templates/', type: :rendering do
     files = render_all([database])
     expect(files['proxy']['config/haproxy.cfg']).to match(/bind \*:3306\n.*10.0.0.0:13306 /m)
     seeded = JSON.parse(files['mariadb']['config/seed.yml'])
-    expect(seeded['users'].map { |user| user['databases'] }.flatten).to match_array(seeded['databases'].map { |it| it['name'] })
+    expect(seeded['users'].map { |user| user['databases'] }.flatten)
+      .to match_array(seeded['databases'].map { |it| it['name'] })
     # The prom_scraper addon trusts only this CA, not a job's own.
-    trusted = OpenSSL::X509::Certificate.new(YAML.load_file(File.join(@directory, 'cf-variables.yml')).dig('metric_scraper_ca', 'certificate'))
+    trusted = OpenSSL::X509::Certificate.new(YAML.load_file(File.join(@directory, 'cf-variables.yml'))
+                                               .dig('metric_scraper_ca', 'certificate'))
     server_cert, scraper = files['galera-agent'].values_at('config/tls/server.pem', 'config/prom_scraper_config.yml')
     server_cert = OpenSSL::X509::Certificate.new(server_cert)
-    expect([server_cert.verify(trusted.public_key), OpenSSL::SSL.verify_certificate_identity(server_cert, JSON.parse(scraper)['server_name'])]).to eq([true, true])
+    expect([
+             server_cert.verify(trusted.public_key),
+             OpenSSL::SSL.verify_certificate_identity(server_cert, JSON.parse(scraper)['server_name'])
+           ]).to eq([true, true])
   end
 
   it 'detects a property that no job declares' do
@@ -142,14 +193,18 @@ RSpec.describe 'templates/', type: :rendering do
   end
 
   it 'has two proxies, TLS on every connection, a buffer pool sized to the VM and an admin user' do
-    expect(manifest_with['instance_groups'].to_h { |g| g.values_at('name', 'instances') }).to eq('mysql' => 3, 'proxy' => 2)
+    expect(manifest_with['instance_groups'].to_h { |g| g.values_at('name', 'instances') })
+      .to eq('mysql' => 3, 'proxy' => 2)
     expect(manifest_with['features']).to eq('use_dns_addresses' => true)
     files = render_all(interpolated_groups)
-    expect(files['mariadb']['config/my.cnf']).to include('socket.ssl=yes', 'encrypt = 3', 'require_secure_transport = ON')
-    expect(JSON.parse(files['galera-agent']['config/galera-agent.yml'])['tls'].keys).to eq(%w[certificate private_key client_ca])
+    expect(files['mariadb']['config/my.cnf'])
+      .to include('socket.ssl=yes', 'encrypt = 3', 'require_secure_transport = ON')
+    expect(JSON.parse(files['galera-agent']['config/galera-agent.yml'])['tls'].keys)
+      .to eq(%w[certificate private_key client_ca])
     expect(files['proxy']['config/haproxy.cfg']).to include('verifyhost galera-agent', 'bind *:8080 ssl')
     expect(JSON.parse(files['mariadb']['config/member.yml']).dig('mariadb', 'sizing', 'buffer_pool_percent')).to eq(50)
-    expect(JSON.parse(files['mariadb']['config/seed.yml'])['users']).to match([include('name' => 'admin', 'role' => 'admin')])
+    expect(JSON.parse(files['mariadb']['config/seed.yml'])['users'])
+      .to match([include('name' => 'admin', 'role' => 'admin')])
   end
 
   it 'has DNS aliases for provided links, which the server certificate covers' do
@@ -170,23 +225,31 @@ RSpec.describe 'templates/', type: :rendering do
   end
 
   it 'uses the noble stemcell, or jammy with its ops file' do
-    expect([manifest_with, manifest_with('jammy')].map { |tree| tree['stemcells'].map { |s| s['os'] } }).to eq([['ubuntu-noble'], ['ubuntu-jammy']])
+    expect([manifest_with, manifest_with('jammy')].map { |tree| tree['stemcells'].map { |s| s['os'] } })
+      .to eq([['ubuntu-noble'], ['ubuntu-jammy']])
   end
 
   it 'contains no secrets: passwords and keys are variables' do
-    Dir[File.join(directory, '**/*.yml')].each { |f| expect(File.read(f)).not_to match(/password: (?!\(\()|BEGIN|private_key: (?!\(\()/), f }
+    Dir[File.join(directory, '**/*.yml')].each do |f|
+      expect(File.read(f)).not_to match(/password: (?!\(\()|BEGIN|private_key: (?!\(\()/), f
+    end
   end
 
   it 'applies the change that each ops file is named after' do
     expect(manifest_with('single-node')['instance_groups'].first.values_at('instances', 'azs')).to eq([1, ['z1']])
-    expect(mariadb('small-footprint').select { |name, _| name.start_with?('innodb_buffer_pool') }).to eq('innodb_buffer_pool_size' => '16M')
-    expect(%w[tls-optional tls-offered tls-used tls-dynamic].map { |name| mariadb(name).dig('tls', 'required') }).to eq([false, false, false, true])
+    expect(mariadb('small-footprint').select { |name, _| name.start_with?('innodb_buffer_pool') })
+      .to eq('innodb_buffer_pool_size' => '16M')
+    expect(%w[tls-optional tls-offered tls-used tls-dynamic].map { |name| mariadb(name).dig('tls', 'required') })
+      .to eq([false, false, false, true])
     expect(mariadb('no-admin')['seeded_users']).to eq({})
-    expect(%w[no-proxy colocated-proxy arbitrator].map { |name| manifest_with(name)['instance_groups'].map { |g| g['name'] } })
+    expect(%w[no-proxy colocated-proxy arbitrator].map do |name|
+      manifest_with(name)['instance_groups'].map { |g| g['name'] }
+    end)
       .to eq([%w[mysql], %w[mysql], %w[mysql arbitrator proxy]])
     [[], ['colocated-proxy']].each do |proxy|
       expect(strings(manifest_with(*proxy, 'no-tls')).grep(/tls|certificate/)).to eq([])
-      expect(manifest_with(*proxy, 'ip-addresses').then { |tree| [tree['features'], strings(tree).grep(/aliases/)] }).to eq([{ 'use_dns_addresses' => false }, []])
+      expect(manifest_with(*proxy, 'ip-addresses').then { |tree| [tree['features'], strings(tree).grep(/aliases/)] })
+        .to eq([{ 'use_dns_addresses' => false }, []])
     end
   end
 
@@ -195,12 +258,15 @@ RSpec.describe 'templates/', type: :rendering do
     ca = OpenSSL::X509::Certificate.new(agent['ca'])
     server_cert = OpenSSL::X509::Certificate.new(agent.dig('server', 'certificate'))
     expect(OpenSSL::SSL.verify_certificate_identity(server_cert, agent['server_name'])).to be(true)
-    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), OpenSSL::X509::Certificate.new(mariadb.dig('tls', 'server', 'certificate'))]
+    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')),
+     OpenSSL::X509::Certificate.new(mariadb.dig('tls', 'server', 'certificate'))]
       .each { |certificate| expect(certificate.verify(ca.public_key)).to be(true) }
   end
 
   it 'trusts only the replication certificate for replication' do
-    ca, *leaves = [%w[replication ca], %w[replication certificate], %w[server certificate]].map { |path| OpenSSL::X509::Certificate.new(mariadb.dig('tls', *path)) }
+    ca, *leaves = [%w[replication ca], %w[replication certificate], %w[server certificate]].map do |path|
+      OpenSSL::X509::Certificate.new(mariadb.dig('tls', *path))
+    end
     expect(leaves.map { |leaf| leaf.verify(ca.public_key) }).to eq([true, false])
   end
 end

@@ -8,8 +8,9 @@ require_relative '../../ci/lab.d/packages'
 # Starts a real mariadbd with the rendered my.cnf, in its own network namespace.
 RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: :rendering do
   galera = File.dirname(Lab::Packages.file('galera-4', 'lib/libgalera_smm.so'))
-  debian_paths = { '/var/vcap/packages/mariadb/lib/plugin' => '/usr/lib/mysql/plugin', '/var/vcap/packages/mariadb/share' => '/usr/share/mysql',
-           '/var/vcap/packages/galera-4/lib' => galera, '/var/vcap/packages/mariadb' => '/usr' }
+  debian_paths = { '/var/vcap/packages/mariadb/lib/plugin' => '/usr/lib/mysql/plugin',
+                   '/var/vcap/packages/mariadb/share' => '/usr/share/mysql',
+                   '/var/vcap/packages/galera-4/lib' => galera, '/var/vcap/packages/mariadb' => '/usr' }
 
   around do |example|
     Dir.mktmpdir do |directory|
@@ -28,20 +29,27 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
       FileUtils.mkdir_p(File.dirname(path))
       File.write(path, with_paths(text), perm: file.start_with?('bin/') ? 0o755 : 0o644)
     end
-    %w[store/mariadb data/mariadb/tmp sys/run/mariadb sys/log/mariadb].each { |d| FileUtils.mkdir_p(File.join(@directory, d)) }
+    %w[store/mariadb data/mariadb/tmp sys/run/mariadb sys/log/mariadb].each do |d|
+      FileUtils.mkdir_p(File.join(@directory, d))
+    end
     FileUtils.chown_R('vcap', 'vcap', @directory)
     File.join(@directory, 'jobs/mariadb/config/my.cnf')
   end
 
-  define_method(:with_paths) { |text| debian_paths.reduce(text) { |t, (from, to)| t.gsub(from, to) }.gsub('/var/vcap', @directory) }
+  define_method(:with_paths) do |text|
+    debian_paths.reduce(text) { |t, (from, to)| t.gsub(from, to) }.gsub('/var/vcap', @directory)
+  end
 
   def as_vcap = %w[setpriv --reuid=vcap --regid=vcap --init-groups]
 
   # Bootstraps a single member, runs `statement`, and stops it. Returns the rows and the error log.
   def bootstrap_and_query(properties, statement)
     my_cnf = install(properties)
-    output, status = Open3.capture2e(*as_vcap, 'mariadb-install-db', "--defaults-file=#{my_cnf}", '--auth-root-authentication-method=socket', '--auth-root-socket-user=vcap', '--skip-test-db')
+    output, status = Open3.capture2e(*as_vcap, 'mariadb-install-db', "--defaults-file=#{my_cnf}",
+                                     '--auth-root-authentication-method=socket', '--auth-root-socket-user=vcap',
+                                     '--skip-test-db')
     raise output unless status.success?
+
     script = <<~SH
       ip link set lo up
       #{as_vcap.join(' ')} mariadbd --defaults-file=#{my_cnf} --wsrep-new-cluster & server=$!
@@ -61,33 +69,50 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
 
   define_method(:pem) do |name|
     variables = Lab::Variables.new(File.join(@directory, 'variables.yml'), [
-      { 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
-      { 'name' => name, 'type' => 'certificate', 'options' => { 'ca' => 'ca', 'common_name' => name } }
-    ])
+                                     { 'name' => 'ca', 'type' => 'certificate',
+                                       'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
+                                     { 'name' => name, 'type' => 'certificate',
+                                       'options' => { 'ca' => 'ca', 'common_name' => name } }
+                                   ])
     variables.fill("((#{name}))")
   end
 
-  status_query = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('WSREP_LOCAL_STATE_COMMENT', 'WSREP_CLUSTER_STATUS') " \
-          "UNION SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME IN ('WSREP_NODE_NAME', 'HAVE_SSL', " \
-          "'WSREP_CLUSTER_NAME', 'INNODB_FLUSH_LOG_AT_TRX_COMMIT', 'REQUIRE_SECURE_TRANSPORT', 'LOG_BIN', 'INIT_CONNECT', 'WSREP_PROVIDER_OPTIONS')"
-  small = { 'innodb_buffer_pool_size' => '16M', 'innodb_log_file_size' => '8M', 'gcache_size' => '8M', 'max_open_files' => 1024 }
+  status_query = 'SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS ' \
+                 "WHERE VARIABLE_NAME IN ('WSREP_LOCAL_STATE_COMMENT', 'WSREP_CLUSTER_STATUS') " \
+          'UNION SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_VARIABLES ' \
+          "WHERE VARIABLE_NAME IN ('WSREP_NODE_NAME', 'HAVE_SSL', " \
+          "'WSREP_CLUSTER_NAME', 'INNODB_FLUSH_LOG_AT_TRX_COMMIT', 'REQUIRE_SECURE_TRANSPORT', 'LOG_BIN', " \
+          "'INIT_CONNECT', 'WSREP_PROVIDER_OPTIONS')"
+  small = { 'innodb_buffer_pool_size' => '16M', 'innodb_log_file_size' => '8M', 'gcache_size' => '8M',
+            'max_open_files' => 1024 }
 
   it 'accepts every option and reaches Synced with default properties' do
     result, log = bootstrap_and_query(small, status_query)
-    expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'WSREP_CLUSTER_STATUS' => 'Primary', 'WSREP_NODE_NAME' => 'mysql-0',
-                              'INNODB_FLUSH_LOG_AT_TRX_COMMIT' => '1', 'LOG_BIN' => 'OFF', 'HAVE_SSL' => 'DISABLED'), log
-    expect(result['WSREP_PROVIDER_OPTIONS']).to include('gcache.size = 8M', 'pc.recovery = true', 'pc.weight = 1', 'pc.ignore_sb = false')
+    expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'WSREP_CLUSTER_STATUS' => 'Primary',
+                              'WSREP_NODE_NAME' => 'mysql-0',
+                              'INNODB_FLUSH_LOG_AT_TRX_COMMIT' => '1', 'LOG_BIN' => 'OFF',
+                              'HAVE_SSL' => 'DISABLED'), log
+    expect(result['WSREP_PROVIDER_OPTIONS'])
+      .to include('gcache.size = 8M', 'pc.recovery = true', 'pc.weight = 1', 'pc.ignore_sb = false')
     expect(log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)).to eq([])
   end
 
   it 'accepts every option and reaches Synced with TLS, a binary log and special characters' do
-    result, log = bootstrap_and_query(small.merge('tls' => { 'replication' => pem('replication'), 'server' => pem('server'), 'required' => true }, 'binlog' => { 'enabled' => true },
-                                     'cluster_name' => %q(it's "1" \\ # ;), 'provider_options' => { 'gcs.fc_limit' => 77 },
-                                     'additional_my_cnf' => { 'mysqld' => { 'long_query_time' => 0.5, 'init_connect' => %q(SET @a = "x # \\\\ y") } }), status_query)
-    expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'HAVE_SSL' => 'YES', 'REQUIRE_SECURE_TRANSPORT' => 'ON', 'LOG_BIN' => 'ON',
-                              'WSREP_CLUSTER_NAME' => %q(it's "1" \\\\ # ;), 'INIT_CONNECT' => %q(SET @a = "x # \\\\\\\\ y")), log
+    result, log = bootstrap_and_query(small.merge('tls' => { 'replication' => pem('replication'),
+                                                             'server' => pem('server'), 'required' => true },
+                                                  'binlog' => { 'enabled' => true },
+                                                  'cluster_name' => %q(it's "1" \\ # ;),
+                                                  'provider_options' => { 'gcs.fc_limit' => 77 },
+                                                  'additional_my_cnf' => {
+                                                    'mysqld' => { 'long_query_time' => 0.5,
+                                                                  'init_connect' => %q(SET @a = "x # \\\\ y") }
+                                                  }), status_query)
+    expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'HAVE_SSL' => 'YES',
+                              'REQUIRE_SECURE_TRANSPORT' => 'ON', 'LOG_BIN' => 'ON',
+                              'WSREP_CLUSTER_NAME' => %q(it's "1" \\\\ # ;),
+                              'INIT_CONNECT' => %q(SET @a = "x # \\\\\\\\ y")), log
     expect(result['WSREP_PROVIDER_OPTIONS']).to include('gcs.fc_limit = 77', 'socket.ssl = YES')
-    expect(log).to include("listening at ssl://0.0.0.0:4567")
+    expect(log).to include('listening at ssl://0.0.0.0:4567')
     expect(log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)).to eq([])
   end
 end

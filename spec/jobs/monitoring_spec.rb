@@ -9,7 +9,10 @@ RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: 
 
   let(:rules) { YAML.safe_load(read('templates/monitoring/alerts.yml'))['groups'].flat_map { |group| group['rules'] } }
   let(:dashboard) { JSON.parse(read('templates/monitoring/grafana-dashboard.json')) }
-  let(:queries) { (dashboard['panels'].flat_map { |panel| panel.fetch('targets', []) } + dashboard['annotations']['list']).map { |target| target['expr'] } }
+  let(:queries) do
+    (dashboard['panels'].flat_map { |panel| panel.fetch('targets', []) } + dashboard['annotations']['list'])
+      .map { |target| target['expr'] }
+  end
   let(:expressions) { rules.map { |rule| rule['expr'] }.join("\n") }
 
   def selectors(text) = text.scan(/(?<![\w:])((?:mariadb_galera|mysql|process|haproxy)_\w+)(\{[^}]*\})?/)
@@ -22,8 +25,11 @@ RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: 
   end
 
   it 'use only codes that exist' do
-    codes = ->(type) { read('src/diagnostics/diagnosis/codes.rs')[/pub enum #{type}.*?^}/m].scan(/^    (\w+),/).flatten }
-    known = { 'diagnosis' => codes['ClusterCode'], 'member_diagnosis' => codes['MemberCode'], 'warning' => codes['WarningCode'],
+    codes = lambda do |type|
+      read('src/diagnostics/diagnosis/codes.rs')[/pub enum #{type}.*?^}/m].scan(/^    (\w+),/).flatten
+    end
+    known = { 'diagnosis' => codes['ClusterCode'], 'member_diagnosis' => codes['MemberCode'],
+              'warning' => codes['WarningCode'],
               'health' => read('src/protocol/rules/health.rs').scan(/ => "([a-z-]+)",/).flatten }
     used = expressions.scan(/mariadb_galera_(\w+)\{code=~?"([^"]+)"/)
     expect(used.map(&:first).uniq).to match_array(known.keys)
@@ -39,13 +45,15 @@ RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: 
   end
 
   it 'show the tested scrape configuration in the guide' do
-    expect(read('src/guide/how-to/monitor/prometheus.md').gsub(/^   /, '')).to include(read('templates/monitoring/prometheus.yml').lines.drop(1).join)
+    expect(read('src/guide/how-to/monitor/prometheus.md').gsub(/^   /, ''))
+      .to include(read('templates/monitoring/prometheus.yml').lines.drop(1).join)
   end
 
   it 'get the deployment name from the agent and the arbitrator' do
     spec = instance_spec(1).merge('deployment' => 'orders')
     { 'galera-agent' => 'config/galera-agent.yml', 'arbitrator' => 'config/galera-arbitrator.yml' }.each do |job, file|
-      expect(JSON.parse(render(job, file, properties: { 'password' => 'x' }, spec: spec))).to include('deployment' => 'orders')
+      expect(JSON.parse(render(job, file, properties: { 'password' => 'x' }, spec: spec)))
+        .to include('deployment' => 'orders')
     end
   end
 end

@@ -13,7 +13,8 @@ RSpec.describe 'The property reference' do
         FileUtils.mkdir_p(File.dirname(file))
         File.write(file, page.markdown)
       end
-      expect(File.exist?(file) && File.read(file, encoding: 'UTF-8') == page.markdown).to be(true), "#{page.path} is stale. Run: UPDATE_GOLDEN=1 rspec spec/jobs/property_reference_spec.rb"
+      expect(File.exist?(file) && File.read(file, encoding: 'UTF-8') == page.markdown)
+        .to be(true), "#{page.path} is stale. Run: UPDATE_GOLDEN=1 rspec spec/jobs/property_reference_spec.rb"
     end
   end
 

@@ -3,11 +3,20 @@
 require_relative 'support/rendering'
 
 RSpec.describe 'The release', type: :rendering do
-  jobs = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort.to_h { |name| [name, YAML.load_file(File.join(RELEASE_DIR, 'jobs', name, 'spec'))] }
+  jobs = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort.to_h do |name|
+    [name, YAML.load_file(File.join(RELEASE_DIR, 'jobs', name, 'spec'))]
+  end
   pem = { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }
   full_properties = { 'mariadb' => { 'tls' => { 'replication' => pem, 'server' => pem } },
-                 'galera-agent' => { 'password' => 'x', 'tls' => { 'ca' => 'CA', 'server' => pem.except('ca'), 'client' => pem.except('ca') } }, 'bootstrap' => {},
-                 'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'arbitrator' => {}, 'report' => {}, 'backup' => Rendering::LOCAL_BACKUPS }
+                      'galera-agent' => {
+                        'password' => 'x',
+                        'tls' => { 'ca' => 'CA', 'server' => pem.except('ca'), 'client' => pem.except('ca') }
+                      },
+                      'bootstrap' => {},
+                      'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') },
+                                   'inactive_port' => 3307 },
+                      'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'arbitrator' => {}, 'report' => {},
+                      'backup' => Rendering::LOCAL_BACKUPS }
 
   define_method(:jobs) { jobs }
   define_method(:files_of) { |name| render_unvalidated(name, properties: full_properties.fetch(name, {})) }
@@ -17,7 +26,11 @@ RSpec.describe 'The release', type: :rendering do
   jobs.each do |job, spec|
     describe "job #{job}" do
       let(:directory) { File.join(RELEASE_DIR, 'jobs', job) }
-      let(:templates) { Dir.glob('**/*', File::FNM_DOTMATCH, base: File.join(directory, 'templates')).select { |f| File.file?(File.join(directory, 'templates', f)) } }
+      let(:templates) do
+        Dir.glob('**/*', File::FNM_DOTMATCH, base: File.join(directory, 'templates')).select do |f|
+          File.file?(File.join(directory, 'templates', f))
+        end
+      end
 
       it 'lists exactly the existing templates in its spec, each rendered to the same path' do
         expect(spec['templates'].keys).to match_array(templates)
@@ -48,6 +61,7 @@ RSpec.describe 'The release', type: :rendering do
         scripts = templates.grep(%r{\Abin/}).map { |f| File.join(directory, 'templates', f) }
         expect(scripts.select { |f| File.read(f).include?('<%') }).to eq([])
         next if templates.empty?
+
         output, status = Open3.capture2e('shellcheck', *scripts)
         expect(status).to be_success, output
       end
@@ -58,7 +72,10 @@ RSpec.describe 'The release', type: :rendering do
           lines = read('jobs', job, 'templates', file).lines
           expect(lines.size).to be <= 10
           # galera-ctl finds the configuration of the member or arbitrator on its VM.
-          next if job == 'diagnose' && lines.last == %(exec /var/vcap/packages/mariadb-galera/bin/galera-ctl diagnose "$@"\n)
+          if job == 'diagnose' && lines.last == %(exec /var/vcap/packages/mariadb-galera/bin/galera-ctl diagnose "$@"\n)
+            next
+          end
+
           # The writer's fence cannot exec its hook, because it must kill the server if the hook fails.
           command = file == 'bin/on-view-change' ? "exec #{lines.grep(/galera-hook/).first}" : lines.last
           executable = %r{/var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+}
@@ -80,7 +97,8 @@ RSpec.describe 'The release', type: :rendering do
       'arbitrator' => 'galera-arbitrator', 'backup' => 'galera-backup' }.each do |job, program|
       it "watches the pid file of #{program} in group vcap" do
         monit = render(job, 'monit')
-        expect(monit).to include("check process #{job}\n", "with pidfile /var/vcap/sys/run/#{job}/#{program}.pid", 'group vcap')
+        expect(monit)
+          .to include("check process #{job}\n", "with pidfile /var/vcap/sys/run/#{job}/#{program}.pid", 'group vcap')
         expect(monit).to include("start program \"/var/vcap/jobs/#{job}/bin/start\" with timeout 30 seconds")
         expect(monit.scan('check process').size).to eq(1)
       end
@@ -118,17 +136,25 @@ RSpec.describe 'The release', type: :rendering do
 
     # Covers: H17
     it 'restarts the agent without touching mariadbd' do
-      expect(files_of('galera-agent').slice('monit', 'bin/start', 'bin/stop').values.join).not_to match(/galera-start|mariadbd/)
+      expect(files_of('galera-agent').slice('monit', 'bin/start', 'bin/stop').values.join)
+        .not_to match(/galera-start|mariadbd/)
     end
   end
 
   describe 'packages' do
     it 'include every source file that Cargo needs' do
-      globs = %w[mariadb-galera galera-backup mariadb].flat_map { |name| YAML.safe_load(read('packages', name, 'spec'))['files'] }
+      globs = %w[mariadb-galera galera-backup mariadb].flat_map do |name|
+        YAML.safe_load(read('packages', name, 'spec'))['files']
+      end
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
-      sources = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
+      sources = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select do |f|
+        File.file?(File.join(RELEASE_DIR, 'src', f))
+      end
       # Test-only files and job templates are left out, and the toolchain is a separate package.
-      expect(sources.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/', 'job-templates/', 'guide/') } - packed).to eq([])
+      expect(sources.reject do |f|
+        f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') ||
+          f.start_with?('rust-1-linux/', 'model/', 'job-templates/', 'guide/')
+      end - packed).to eq([])
       # The bosh CLI archives a symlink instead of its target, and skips the files behind a symlink to a directory.
       src = File.realpath('src', RELEASE_DIR)
       expect(packed.reject { |f| File.realpath(f, src) == File.join(src, f) }).to eq([])
@@ -136,24 +162,31 @@ RSpec.describe 'The release', type: :rendering do
 
     it 'contain every program that a script or configuration file refers to' do
       bins = ['mariadb-galera', *read('src/cli/main.rs').scan(/^    \("(galera-[a-z]+)", /).flatten]
-      named = jobs.keys.flat_map { |job| files_of(job).values.join.scan(%r{/var/vcap/packages/mariadb-galera/bin/([\w-]+)}).flatten }
+      named = jobs.keys.flat_map do |job|
+        files_of(job).values.join.scan(%r{/var/vcap/packages/mariadb-galera/bin/([\w-]+)}).flatten
+      end
       expect(named.uniq - bins).to eq([])
       packaging = read('packages/mariadb/packaging')
       member = JSON.parse(files_of('mariadb')['config/member.yml'])
-      expect(member['mariadb'].values_at('program', 'install_program').map { |f| File.basename(f) }).to all(satisfy { |f| packaging.include?(f) })
-      expect(files_of('mariadb')['config/my.cnf']).to include('wsrep_provider = /var/vcap/packages/galera-4/lib/libgalera_smm.so')
+      expect(member['mariadb'].values_at('program', 'install_program').map { |f| File.basename(f) })
+        .to all(satisfy { |f| packaging.include?(f) })
+      expect(files_of('mariadb')['config/my.cnf'])
+        .to include('wsrep_provider = /var/vcap/packages/galera-4/lib/libgalera_smm.so')
       expect(read('packages/galera-4/packaging')).to include('"$BOSH_INSTALL_TARGET/lib/libgalera_smm.so"')
     end
 
     it 'put socat, which the SST script calls, on the PATH of mariadbd' do
-      expect(read('src/host/processes/child_command.rs')[/SOCAT_DIR: .*"(.*)"/, 1]).to eq('/var/vcap/packages/socat/bin')
+      expect(read('src/host/processes/child_command.rs')[/SOCAT_DIR: .*"(.*)"/, 1])
+        .to eq('/var/vcap/packages/socat/bin')
       expect(read('packages/socat/packaging')).to include('"$BOSH_INSTALL_TARGET/bin/socat"')
     end
   end
 
   it 'defines the environment of child processes in one place, and creates no temporary file in TMPDIR' do
     sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR).grep_v(%r{tests(/|\.rs)|^src/model/})
-    using = ->(pattern) { sources.select { |path| read(path).split(/^#\[cfg\(test\)\]\n(?:pub\S* )?mod tests \{/).first.match?(pattern) } }
+    using = lambda do |pattern|
+      sources.select { |path| read(path).split(/^#\[cfg\(test\)\]\n(?:pub\S* )?mod tests \{/).first.match?(pattern) }
+    end
     expect(using.(/(?<!clap::)\bCommand::new\b/)).to eq(['src/host/processes/child_command.rs'])
     expect(using.(/\b(tempdir|tempfile|temp_dir|NamedTempFile::new|TempDir::new)\(\)/)).to eq([])
   end

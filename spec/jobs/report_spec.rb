@@ -19,9 +19,11 @@ RSpec.describe 'job report', type: :rendering do
     member = render('mariadb', 'config/member.yml')
     { 'last' => 'yesterday', 'max_mib' => 0 }.each do |key, value|
       Dir.mktmpdir do |dir|
-        File.write(File.join(dir, 'member.yml'), JSON.dump(JSON.parse(member).tap { |m| m['mariadb']['user'] = 'root' }))
+        File.write(File.join(dir, 'member.yml'),
+                   JSON.dump(JSON.parse(member).tap { |m| m['mariadb']['user'] = 'root' }))
         File.write(File.join(dir, 'report.yml'), JSON.dump(errand.merge(key => value)))
-        command = [Rendering.program('galera-ctl'), '--config', "#{dir}/member.yml", 'report', '--errand', "#{dir}/report.yml", '--directory', "#{dir}/out"]
+        command = [Rendering.program('galera-ctl'), '--config', "#{dir}/member.yml", 'report', '--errand',
+                   "#{dir}/report.yml", '--directory', "#{dir}/out"]
         _out, err, status = Open3.capture3(*command)
         expect([status.exitstatus, err]).to match([2, a_string_including(key)])
         expect(File).not_to exist("#{dir}/out")

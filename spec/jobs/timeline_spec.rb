@@ -15,9 +15,11 @@ RSpec.describe 'The timeline of an incident report', :extended, type: :rendering
   end
 
   def browser(*options)
-    command = ['chromium-headless-shell', '--no-sandbox', '--disable-gpu', "--user-data-dir=#{@dir}/profile", '--virtual-time-budget=3000', *options, "file://#{@dir}/page.html"]
+    command = ['chromium-headless-shell', '--no-sandbox', '--disable-gpu', "--user-data-dir=#{@dir}/profile",
+               '--virtual-time-budget=3000', *options, "file://#{@dir}/page.html"]
     out, err, status = Open3.capture3('timeout', '60', *command)
     raise "the browser exited with #{status.exitstatus}: #{err}" unless status.success?
+
     out
   end
 
@@ -36,7 +38,8 @@ RSpec.describe 'The timeline of an incident report', :extended, type: :rendering
 
   it 'has a lane per member, state bands, and a row for each marker' do
     dom = browser('--dump-dom')
-    expect(dom).to include('<title>Timeline of cluster galera</title>', 'class="band nonprimary"', '</b> Healthy: all 3 members')
+    expect(dom)
+      .to include('<title>Timeline of cluster galera</title>', 'class="band nonprimary"', '</b> Healthy: all 3 members')
     expect(dom.scan('<text class="name"').size).to eq(3)
     markers = dom.scan(/<a href="#e(\d+)" class="marker/).flatten
     expect(markers).not_to be_empty

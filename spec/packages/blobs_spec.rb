@@ -18,7 +18,8 @@ RSpec.describe 'ci/release blobs' do
     write('ci/release.d/vendor', "#!/bin/sh\necho ci/release vendor \"$@\"\n", perm: 0o755)
     write('bin/bosh', File.read(File.join(__dir__, 'fake_bosh')), perm: 0o755)
     write('packages/haproxy/spec', File.read(File.join(RELEASE_DIR, 'packages/haproxy/spec')))
-    write(Release::Blob::INDEX, { patches => entry('patches 3.0.1-1+deb13u1'), source => entry('source 3.0.1') }.to_yaml)
+    write(Release::Blob::INDEX,
+          { patches => entry('patches 3.0.1-1+deb13u1'), source => entry('source 3.0.1') }.to_yaml)
     write(Release::Blob::UPSTREAM, <<~YAML)
       # A comment.
       #{patches}:
@@ -34,7 +35,8 @@ RSpec.describe 'ci/release blobs' do
     YAML
     server.files[upstream_path] = 'source 3.0.1'
     publish('3.0.1-1+deb13u1')
-    @env = server.configure_apt(File.join(root, 'apt')).merge('RELEASE_DIR' => root, 'PATH' => "#{root}/bin:#{ENV.fetch('PATH')}")
+    @env = server.configure_apt(File.join(root, 'apt')).merge('RELEASE_DIR' => root,
+                                                              'PATH' => "#{root}/bin:#{ENV.fetch('PATH')}")
   end
 
   after do
@@ -57,7 +59,9 @@ RSpec.describe 'ci/release blobs' do
   def publish(*versions, compression: 'gz')
     server.publish(versions.to_h do |version|
       upstream = version[/(.*)-/, 1]
-      ["haproxy #{version}", { "haproxy_#{upstream}.orig.tar.#{compression}" => "source #{upstream}", "haproxy_#{version}.debian.tar.xz" => "patches #{version}" }]
+      ["haproxy #{version}",
+       { "haproxy_#{upstream}.orig.tar.#{compression}" => "source #{upstream}",
+         "haproxy_#{version}.debian.tar.xz" => "patches #{version}" }]
     end)
   end
 
@@ -75,7 +79,8 @@ RSpec.describe 'ci/release blobs' do
       expect(source_requests).to eq([upstream_path])
     end
 
-    { 'is missing' => [nil, '404'], 'has another SHA-256' => ['SOURCE 3.0.1', 'has sha256:'], 'is truncated' => ['source', 'has 6 bytes'] }.each do |fault, (text, reason)|
+    { 'is missing' => [nil, '404'], 'has another SHA-256' => ['SOURCE 3.0.1', 'has sha256:'],
+      'is truncated' => ['source', 'has 6 bytes'] }.each do |fault, (text, reason)|
       it "falls back to Debian's copy when the upstream file #{fault}" do
         server.files[upstream_path] = text
         expect(run('ci/release blobs')).to match(/#{upstream_path}: .*#{reason}/)
@@ -86,7 +91,8 @@ RSpec.describe 'ci/release blobs' do
 
     it 'keeps nothing and reports both origins when both copies are corrupt' do
       server.files.merge!(upstream_path => 'SOURCE 3.0.1', debian_path => 'SOURCE 3.0.1')
-      expect(run('ci/release blobs', exit_code: 1)).to match(/could not fetch #{source}.*\n.*#{upstream_path}: .*has sha256:.*\n.*Debian.*Hash Sum mismatch/)
+      expect(run('ci/release blobs', exit_code: 1))
+        .to match(/could not fetch #{source}.*\n.*#{upstream_path}: .*has sha256:.*\n.*Debian.*Hash Sum mismatch/)
       expect(blobs.keys).to eq([patches])
     end
 
@@ -124,7 +130,8 @@ RSpec.describe 'ci/release blobs' do
       publish('2.6.9-1', '3.0.1-1', '3.0.1-1+deb13u10', '3.0.1-1+deb13u9', '3.0.2~rc1-1', '3.2.0-1')
       expected = read(Release::Blob::UPSTREAM).gsub('deb13u1', 'deb13u10')
       expect(follow_advice).to include("ci/release vendor\n", 'ci/release compile haproxy')
-      expect(blobs).to eq('haproxy/debian-3.0.1-1+deb13u10.tar.xz' => 'patches 3.0.1-1+deb13u10', source => 'source 3.0.1')
+      expect(blobs)
+        .to eq('haproxy/debian-3.0.1-1+deb13u10.tar.xz' => 'patches 3.0.1-1+deb13u10', source => 'source 3.0.1')
       expect(read(Release::Blob::UPSTREAM)).to eq(expected)
     end
 
@@ -132,7 +139,8 @@ RSpec.describe 'ci/release blobs' do
       publish('3.0.2-1')
       server.files['/upstream/haproxy-3.0.2.tar.gz'] = 'source 3.0.2'
       follow_advice
-      expect(blobs).to eq('haproxy/debian-3.0.2-1.tar.xz' => 'patches 3.0.2-1', 'haproxy/haproxy-3.0.2.tar.gz' => 'source 3.0.2')
+      expect(blobs)
+        .to eq('haproxy/debian-3.0.2-1.tar.xz' => 'patches 3.0.2-1', 'haproxy/haproxy-3.0.2.tar.gz' => 'source 3.0.2')
       expect(server.requests).to include('/upstream/haproxy-3.0.2.tar.gz')
     end
 
@@ -143,7 +151,8 @@ RSpec.describe 'ci/release blobs' do
       expect(blobs.keys).to eq(['haproxy/debian-3.0.1-2.tar.xz', source])
     end
 
-    { 'names the old version' => %w[3.0.2-1 3.0.1], 'cannot match a repacked archive' => ['3.0.2+ds-1', '%{version}'] }.each do |reason, (version, in_url)|
+    { 'names the old version' => %w[3.0.2-1 3.0.1], 'cannot match a repacked archive' => ['3.0.2+ds-1', '%{version}'] }
+      .each do |reason, (version, in_url)|
       it "removes a URL that #{reason}" do
         write(Release::Blob::UPSTREAM, read(Release::Blob::UPSTREAM).sub('%{version}', in_url))
         publish(version)
@@ -159,9 +168,11 @@ RSpec.describe 'ci/release blobs' do
     it 'changes nothing when Debian has only older versions, other series or another compression' do
       before = config
       publish('3.0.0-1', '3.0.1-1', '3.2.0-1')
-      expect(run("ci/release blobs --update #{patches}", exit_code: 1)).to include('3.0.0-1, 3.0.1-1, 3.2.0-1', 'docs/development/releasing.md')
+      expect(run("ci/release blobs --update #{patches}", exit_code: 1))
+        .to include('3.0.0-1, 3.0.1-1, 3.2.0-1', 'docs/development/releasing.md')
       publish('3.0.2-1', compression: 'bz2')
-      expect(run("ci/release blobs --update #{patches}", exit_code: 1)).to include('haproxy/haproxy-3.0.2.tar.bz2 does not match')
+      expect(run("ci/release blobs --update #{patches}", exit_code: 1))
+        .to include('haproxy/haproxy-3.0.2.tar.bz2 does not match')
       expect(run('ci/release blobs --update haproxy', exit_code: 1)).to include('haproxy is not', source)
       expect([config, blobs]).to eq([before, {}])
     end
@@ -174,20 +185,25 @@ RSpec.describe 'ci/release blobs' do
     end
 
     it 'is quiet while each archive has one origin left' do
-      server.publish('haproxy 3.0.1-1+deb13u1' => { 'haproxy_3.0.1-1+deb13u1.debian.tar.xz' => 'patches 3.0.1-1+deb13u1' })
+      server.publish('haproxy 3.0.1-1+deb13u1' => {
+                       'haproxy_3.0.1-1+deb13u1.debian.tar.xz' => 'patches 3.0.1-1+deb13u1'
+                     })
       expect(summary).not_to match(/warning/i)
     end
 
     it 'warns in the final summary about a vanished archive, even if blobs/ has a copy' do
       run('ci/release blobs')
       publish('3.0.1-2')
-      expect(summary).to include('WARNING', "ci/release blobs --update #{patches}\n").and match(/^All 2 checks passed .*WARNING.*\n\z/)
+      expect(summary).to include('WARNING', "ci/release blobs --update #{patches}\n")
+        .and match(/^All 2 checks passed .*WARNING.*\n\z/)
       expect(summary('false', exit_code: 1)).to include('WARNING', 'FAILED: other')
     end
   end
 
   it 'has an origin for each blob of this release, and an upstream URL only for unmodified archives' do
-    Release::Blob.all.reject { |blob| blob.path == Release::Crates::BLOB || blob.path.start_with?('rust-1-linux/') }.each do |blob|
+    Release::Blob.all
+      .reject { |blob| blob.path == Release::Crates::BLOB || blob.path.start_with?('rust-1-linux/') }
+      .each do |blob|
       expect(blob.url || blob.source).to be_a(String)
       expect(blob.url).to be_nil.or match(%r{\Ahttps?://[^%]+\.tar\.\w+\z})
       expect(blob.url).to be_nil if blob.path.include?('+')

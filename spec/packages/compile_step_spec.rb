@@ -9,7 +9,9 @@ RSpec.describe 'ci/release compile' do
   let(:lines) { [] }
 
   before do
-    package('tool', "install -D /dev/stdin \"$BOSH_INSTALL_TARGET/bin/tool\" <<<'#!/bin/sh\necho a tool'\nchmod +x \"$BOSH_INSTALL_TARGET/bin/tool\"")
+    package('tool',
+            "install -D /dev/stdin \"$BOSH_INSTALL_TARGET/bin/tool\" <<<'#!/bin/sh\necho a tool'\n" \
+            'chmod +x "$BOSH_INSTALL_TARGET/bin/tool"')
     package('unrelated', 'touch "$BOSH_INSTALL_TARGET/unrelated"')
   end
 
@@ -27,7 +29,11 @@ RSpec.describe 'ci/release compile' do
     File.write(File.join(root, path), text)
   end
 
-  def compiler(name) = Release::Compile.new(Release::Package.new(name, root), cache: File.join(root, 'cache'), progress: ->(line) { lines << line })
+  def compiler(name)
+    Release::Compile.new(Release::Package.new(name, root), cache: File.join(root, 'cache'),
+                         progress: ->(line) { lines << line })
+  end
+
   def compiled_file(name, file) = File.read(File.join(compiler(name).call, file))
 
   it 'runs the packaging script like bosh-agent: with bash -x, in the compile directory, with the BOSH_* variables' do
@@ -38,7 +44,8 @@ RSpec.describe 'ci/release compile' do
       echo "$-" >"$BOSH_INSTALL_TARGET/flags"
     SH
     expect(compiled_file('probe', 'env').lines(chomp: true)).to include(
-      'BOSH_COMPILE_TARGET=/var/vcap/data/compile/probe', 'BOSH_INSTALL_TARGET=/var/vcap/packages/probe', 'BOSH_PACKAGE_NAME=probe',
+      'BOSH_COMPILE_TARGET=/var/vcap/data/compile/probe', 'BOSH_INSTALL_TARGET=/var/vcap/packages/probe',
+      'BOSH_PACKAGE_NAME=probe',
       "BOSH_PACKAGE_VERSION=#{Release::Package.new('probe', root).fingerprint}", 'PATH=/usr/sbin:/usr/bin:/sbin:/bin'
     )
     expect(compiled_file('probe', 'env')).not_to match(/^(HOME|CARGO\w*|GEM\w*|RUBY\w*)=/)
@@ -49,7 +56,8 @@ RSpec.describe 'ci/release compile' do
 
   it 'rejects a script that replaces the BOSH_INSTALL_TARGET symlink' do
     package('probe', 'rm "$BOSH_INSTALL_TARGET"; mkdir "$BOSH_INSTALL_TARGET"')
-    expect { compiler('probe').call }.to raise_error(Release::Error, /package probe replaced the BOSH_INSTALL_TARGET symlink/)
+    expect { compiler('probe').call }
+      .to raise_error(Release::Error, /package probe replaced the BOSH_INSTALL_TARGET symlink/)
   end
 
   # `install -D` in uutils 0.7 replaces that symlink with a directory (uutils/coreutils issue 11469). The host's GNU
@@ -69,7 +77,9 @@ RSpec.describe 'ci/release compile' do
   end
 
   it 'blocks network access' do
-    package('probe', 'ip -brief link >"$BOSH_INSTALL_TARGET/link"; if (exec 3<>/dev/tcp/127.0.0.1/9) 2>"$BOSH_INSTALL_TARGET/error"; then exit 1; fi')
+    package('probe',
+            'ip -brief link >"$BOSH_INSTALL_TARGET/link"; ' \
+            'if (exec 3<>/dev/tcp/127.0.0.1/9) 2>"$BOSH_INSTALL_TARGET/error"; then exit 1; fi')
     expect(compiled_file('probe', 'link')).to match(/\Alo\s+DOWN/)
     expect(compiled_file('probe', 'link').lines.size).to eq(1)
     expect(compiled_file('probe', 'error')).to include('unreachable')
@@ -103,7 +113,8 @@ RSpec.describe 'ci/release compile' do
   it 'discards a failed build and shows the end of its log' do
     package('probe', "touch \"$BOSH_INSTALL_TARGET/half\"\necho 'the compiler crashed' >&2\nexit 7")
     2.times do
-      expect { compiler('probe').call }.to raise_error(Release::Error, /package probe failed to compile; last lines of .*the compiler crashed/m)
+      expect { compiler('probe').call }
+        .to raise_error(Release::Error, /package probe failed to compile; last lines of .*the compiler crashed/m)
     end
     expect(compiler('probe')).not_to be_compiled
     expect(Dir.children(File.join(root, 'cache')).grep(/\Aprobe-/)).to eq([])

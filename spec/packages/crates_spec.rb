@@ -37,7 +37,8 @@ RSpec.describe 'The crates archive' do
 
   it 'rejects a crate that is not from crates.io' do
     FileUtils.mkdir_p(File.join(@dir, 'src'))
-    File.write(File.join(@dir, 'src/Cargo.lock'), %([[package]]\nname = "x"\nversion = "1.0.0"\nsource = "git+https://example.org/x"\n))
+    File.write(File.join(@dir, 'src/Cargo.lock'),
+               %([[package]]\nname = "x"\nversion = "1.0.0"\nsource = "git+https://example.org/x"\n))
     expect { Release::Crates.locked(@dir) }.to raise_error(Release::Error, /x in Cargo.lock is from git\+https/)
   end
 end

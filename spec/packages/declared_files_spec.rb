@@ -22,7 +22,8 @@ RSpec.describe 'The packages' do
 
   # Returns the packaging script, followed by the files from src/ that it sources.
   def full_script(package)
-    [package.packaging, *package.packaging.scan(%r{^source \./(\S+)}).flatten.map { |path| File.read(package.files.fetch(path)) }].join
+    [package.packaging,
+     *package.packaging.scan(%r{^source \./(\S+)}).flatten.map { |path| File.read(package.files.fetch(path)) }].join
   end
 
   # Returns the package paths that the packaging script mentions, such as 'socat/socat-*.tar.bz2', with braces expanded.
@@ -66,25 +67,31 @@ RSpec.describe 'The packages' do
       end
 
       it 'uses neither the network nor host-specific paths' do
-        expect(full_script(package)).not_to match(%r{https?://|\b(?:curl|wget|git|apt(?:-get)?|rustup)\s|/usr/local|\$HOME|/root})
+        expect(full_script(package))
+          .not_to match(%r{https?://|\b(?:curl|wget|git|apt(?:-get)?|rustup)\s|/usr/local|\$HOME|/root})
       end
     end
   end
 
   it 'compile both MariaDB series identically, except for the archive and the line editing library' do
-    scripts = %w[mariadb mariadb-11-8].map { |name| Release::Package.new(name).packaging.lines.grep_v(%r{^$|mariadb/mariadb-|readline|libedit}i) }
+    scripts = %w[mariadb mariadb-11-8].map do |name|
+      Release::Package.new(name).packaging.lines.grep_v(%r{^$|mariadb/mariadb-|readline|libedit}i)
+    end
     expect(scripts.last).to eq(scripts.first)
   end
 
   %w[mariadb-galera galera-backup].each do |name|
     it "include in #{name} the sources of exactly the workspace crates that it builds" do
-      tree, status = Open3.capture2(*%W[cargo tree --locked --package #{name} --edges normal,build --prefix none], chdir: RELEASE_DIR)
+      tree, status = Open3.capture2(*%W[cargo tree --locked --package #{name} --edges normal,build --prefix none],
+                                    chdir: RELEASE_DIR)
       expect(status).to be_success
       built = tree.scan(%r{\(/.*/src/([\w-]+)\)}).flatten.uniq
       globs = built.map { |dir| "#{dir}/**/*.rs" }
       # A crate can include another crate's file with `#[path]`.
       included = Dir.glob(globs, base: File.join(RELEASE_DIR, 'src')).flat_map do |file|
-        File.read(File.join(RELEASE_DIR, 'src', file)).scan(/^#\[path = "(.+)"\]/).map { |path,| Pathname(file).dirname.join(path).to_s }
+        File.read(File.join(RELEASE_DIR, 'src', file)).scan(/^#\[path = "(.+)"\]/).map do |path,|
+          Pathname(file).dirname.join(path).to_s
+        end
       end
       expect(Release::Package.new(name).globs.grep(/\.rs\z/)).to match_array(globs + included)
     end
@@ -112,7 +119,8 @@ RSpec.describe 'The packages' do
       expect(upstream.keys).to eq(index.keys - [Release::Crates::BLOB])
       upstream.each do |path, entry|
         expect(path).to include(entry['version'])
-        expect(entry).to include('name' => be_a(String), 'license' => match(/\A[A-Z]/), 'shipped' => be(true).or(be(false)))
+        expect(entry)
+          .to include('name' => be_a(String), 'license' => match(/\A[A-Z]/), 'shipped' => be(true).or(be(false)))
       end
     end
   end

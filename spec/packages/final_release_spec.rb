@@ -11,12 +11,24 @@ RSpec.describe 'ci/release --final' do
   let(:release_prefix) { 'releases/mariadb-galera/mariadb-galera' }
 
   def read(path) = File.read(File.join(root, path))
-  def run(*command) = Open3.capture2e({ 'HOME' => home, 'PATH' => "#{home}/bin:#{ENV.fetch('PATH')}" }, *command, chdir: root)
+
+  def run(*command)
+    Open3.capture2e({ 'HOME' => home, 'PATH' => "#{home}/bin:#{ENV.fetch('PATH')}" }, *command, chdir: root)
+  end
+
   def run!(*command) = run(*command).then { |out, status| status.success? ? out : raise(out) }
   def commit = run!('git add -A && git -c user.name=a -c user.email=a@example.com commit -qm change')
-  def set_cargo_version(version) = write('src/workspace.toml', %([workspace.package]\nversion = "#{version}"\n)) && commit
+
+  def set_cargo_version(version)
+    write('src/workspace.toml', %([workspace.package]\nversion = "#{version}"\n)) && commit
+  end
+
   def release_final(version) = set_cargo_version(version) && run!('ci/release', '--final', version) && commit
-  def add_changelog_entry(text) = write('CHANGELOG.md', read('CHANGELOG.md').sub("Unreleased\n", "Unreleased\n\n#{text}\n")) && commit
+
+  def add_changelog_entry(text)
+    write('CHANGELOG.md', read('CHANGELOG.md').sub("Unreleased\n", "Unreleased\n\n#{text}\n")) && commit
+  end
+
   def files = run!('find . -name .git -prune -o -type f -exec sha256sum {} + | sort')
 
   def write(path, text)
@@ -31,8 +43,11 @@ RSpec.describe 'ci/release --final' do
   end
 
   before do
-    Dir.glob(%w[.gitignore LICENSE config/final.yml ci/release ci/release.d/*], base: RELEASE_DIR).each { |f| write(f, File.binread(File.join(RELEASE_DIR, f))) }
-    { 'ci/release.d/blobs' => "#!/bin/sh\nmkdir -p blobs", 'ci/release.d/vendor' => "#!/bin/sh\n", 'config/blobs.yml' => '{}',
+    Dir.glob(%w[.gitignore LICENSE config/final.yml ci/release ci/release.d/*], base: RELEASE_DIR).each do |f|
+      write(f, File.binread(File.join(RELEASE_DIR, f)))
+    end
+    { 'ci/release.d/blobs' => "#!/bin/sh\nmkdir -p blobs", 'ci/release.d/vendor' => "#!/bin/sh\n",
+      'config/blobs.yml' => '{}',
       'config/upstream.yml' => '{a: {name: Galera, version: 4, shipped: true}, b: {name: Check, version: 1}}',
       'packages/p/spec' => '{name: p, files: [file]}', 'packages/p/packaging' => ':', 'src/file' => 'text',
       'jobs/j/spec' => '{name: j, packages: [p]}', 'jobs/j/monit' => '',
@@ -50,8 +65,10 @@ RSpec.describe 'ci/release --final' do
     release_final('1.10.0')
     expect(read('CHANGELOG.md').gsub(/\d{4}-\d\d-\d\d/, 'DAY'))
       .to eq("# Changelog\n\n## Unreleased\n\n## 1.10.0 - DAY\n\n- Second.\n\n## 1.9.0 - DAY\n\n- First.\n")
-    expect(read("#{release_prefix}-1.10.0.md")).to start_with("# mariadb-galera 1.10.0\n\n- Second.\n\n## Components\n\n- Galera 4\n\n")
-    expect(run!('git ls-files').split).to include("#{release_prefix}-1.9.0.yml", "#{release_prefix}-1.10.0.yml", '.final_builds/packages/p/index.yml')
+    expect(read("#{release_prefix}-1.10.0.md"))
+      .to start_with("# mariadb-galera 1.10.0\n\n- Second.\n\n## Components\n\n- Galera 4\n\n")
+    expect(run!('git ls-files').split)
+      .to include("#{release_prefix}-1.9.0.yml", "#{release_prefix}-1.10.0.yml", '.final_builds/packages/p/index.yml')
     expect(run!('git status --short --ignored')).to include('!! .blobstore/', '!! mariadb-galera-1.10.0.tgz')
   end
 
@@ -91,7 +108,9 @@ RSpec.describe 'ci/release --final' do
     release_final('1.0.0')
     run!("rm -r src && bosh create-release #{release_prefix}-1.0.0.yml --tarball=again.tgz")
     # Exclude release.MF, because the bosh CLI omits the jobs' package lists when it rebuilds a tarball.
-    again, first = %w[again mariadb-galera-1.0.0].map { |name| run!('tar', 'xzOf', "#{name}.tgz", '--exclude=release.MF').b }
+    again, first = %w[again mariadb-galera-1.0.0].map do |name|
+      run!('tar', 'xzOf', "#{name}.tgz", '--exclude=release.MF').b
+    end
     expect(again).to eq(first).and(satisfy { |bytes| !bytes.empty? })
   end
 end

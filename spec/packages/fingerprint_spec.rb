@@ -9,7 +9,9 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
     Dir.mktmpdir do |dir|
       @root = dir
       %w[src packages].each { |d| FileUtils.cp_r(File.join(RELEASE_DIR, d), dir) }
-      %w[mariadb-galera/crates.tar rust-1-linux/rustc-1-x86_64-unknown-linux-gnu.tar.xz].each { |f| write("blobs/#{f}", 'an archive') }
+      %w[mariadb-galera/crates.tar rust-1-linux/rustc-1-x86_64-unknown-linux-gnu.tar.xz].each do |f|
+        write("blobs/#{f}", 'an archive')
+      end
       example.run
     end
   end
@@ -44,7 +46,8 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
 
   it 'changes when the dependencies change' do
     spec = File.read(File.join(@root, 'packages/mariadb-galera/spec'))
-    expect { write('packages/mariadb-galera/spec', spec.sub('- rust-1-linux', '- rust-2-linux')) }.to(change { fingerprint })
+    expect { write('packages/mariadb-galera/spec', spec.sub('- rust-1-linux', '- rust-2-linux')) }
+      .to(change { fingerprint })
   end
 
   it 'ignores files that BOSH does not include in the package' do
@@ -53,7 +56,8 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
 
   it 'fails with a hint when the crates archive is missing' do
     FileUtils.rm(File.join(@root, 'blobs/mariadb-galera/crates.tar'))
-    expect { fingerprint }.to raise_error(Release::Error, /nothing matches mariadb-galera.crates.tar; .*`ci.release vendor`/)
+    expect { fingerprint }
+      .to raise_error(Release::Error, /nothing matches mariadb-galera.crates.tar; .*`ci.release vendor`/)
   end
 
   it 'covers the files that Cargo.toml and Cargo.lock in the repository root link to' do

@@ -31,17 +31,21 @@ RSpec.describe 'ci/pipeline.yml' do
   end
 
   it 'uses exactly the declared resources, and fetches the inputs of each task before running it' do
-    expect(plans.values.flatten.filter_map { |step| step['get'] || step['put'] }.uniq).to match_array(pipeline['resources'].map { |r| r['name'] })
+    expect(plans.values.flatten.filter_map { |step| step['get'] || step['put'] }.uniq)
+      .to match_array(pipeline['resources'].map { |r| r['name'] })
     plans.each_value do |plan|
       task = plan.find { |step| step['task'] }
-      expect(plan.take(plan.index(task)).map { |step| step['get'] }).to include(task['image'], *task['config']['inputs'].map { |i| i['name'] })
+      expect(plan.take(plan.index(task)).map { |step| step['get'] })
+        .to include(task['image'], *task['config']['inputs'].map { |i| i['name'] })
     end
   end
 
   it 'tests each commit, qualifies one nightly, and releases only qualified commits on a manual trigger' do
     triggers = plans.transform_values { |plan| plan.filter_map { |step| step['get'] if step['trigger'] } }
-    expect(triggers).to eq('test' => ['repo'], 'qualify' => ['midnight'], 'final-release' => [], 'compiled-release' => %w[tarball stemcell])
-    expect(plans.values_at('qualify', 'final-release')).to match(%w[test qualify].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
+    expect(triggers).to eq('test' => ['repo'], 'qualify' => ['midnight'], 'final-release' => [],
+                           'compiled-release' => %w[tarball stemcell])
+    expect(plans.values_at('qualify', 'final-release'))
+      .to match(%w[test qualify].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
     expect(commands['qualify']).to end_with("ci/release qualify\n")
   end
 
@@ -53,10 +57,15 @@ RSpec.describe 'ci/pipeline.yml' do
   it 'rejects a blobstore archive that would overwrite a script through a symlink' do
     expect(read('ci/pipeline.yml')).not_to match(/tar x/)
     Dir.mktmpdir do |dir|
-      setup = 'mkdir -p repo/ci good/blobs good/ci link; echo ours >repo/ci/test; echo theirs | tee good/blobs/test >good/ci/test; ln -s ci link/blobs; ' \
-             'tar cf good.tar -C good blobs ci; tar cf bad.tar -C link blobs; tar rf bad.tar -C good blobs/test; touch none.tar'
+      setup = 'mkdir -p repo/ci good/blobs good/ci link; echo ours >repo/ci/test; ' \
+              'echo theirs | tee good/blobs/test >good/ci/test; ln -s ci link/blobs; ' \
+             'tar cf good.tar -C good blobs ci; tar cf bad.tar -C link blobs; tar rf bad.tar -C good blobs/test; ' \
+             'touch none.tar'
       expect(system('sh', '-ec', setup, chdir: dir)).to be(true)
-      unpack = ->(name) { system(File.join(RELEASE_DIR, 'ci/release'), 'unpack', "../#{name}.tar", 'blobs', chdir: "#{dir}/repo", err: File::NULL) }
+      unpack = lambda do |name|
+        system(File.join(RELEASE_DIR, 'ci/release'), 'unpack', "../#{name}.tar", 'blobs', chdir: "#{dir}/repo",
+               err: File::NULL)
+      end
       expect(%w[bad none good].map(&unpack)).to eq([false, true, true])
       expect(%w[ci blobs].map { |folder| File.read("#{dir}/repo/#{folder}/test") }).to eq(%W[ours\n theirs\n])
     end

@@ -39,13 +39,16 @@ RSpec.describe 'ci/release' do
     tarball = File.join(@dir, 'release.tgz')
     # The bosh CLI records its builds in the release directory, so build in a temporary copy.
     Dir.mktmpdir(nil, File.join(RELEASE_DIR, 'target')) do |copy|
-      parts = %w[Cargo.lock Cargo.toml LICENSE blobs ci config jobs packages src].map { |part| File.join(RELEASE_DIR, part) }
+      parts = %w[Cargo.lock Cargo.toml LICENSE blobs ci config jobs packages src].map do |part|
+        File.join(RELEASE_DIR, part)
+      end
       expect(system('cp', '--archive', '--link', *parts, copy)).to be(true)
       out, err, status = Open3.capture3(File.join(copy, 'ci/release'), tarball)
       expect(status).to be_success, out + err
     end
     manifest = YAML.safe_load(Open3.capture2('tar', 'xzOf', tarball, 'release.MF').first)
-    expect(manifest['packages'].to_h { |p| [p['name'], p['fingerprint']] }).to eq(Release::Package.all.to_h { |p| [p.name, p.fingerprint] })
+    expect(manifest['packages'].to_h { |p| [p['name'], p['fingerprint']] })
+      .to eq(Release::Package.all.to_h { |p| [p.name, p.fingerprint] })
     expect(manifest['jobs'].map { |j| j['name'] }).to match_array(Dir.children(File.join(RELEASE_DIR, 'jobs')))
   end
 end

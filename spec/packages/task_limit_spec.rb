@@ -8,7 +8,9 @@ require 'tmpdir'
 RSpec.describe "systemd's task limit", :packages do
   # nspawn does not remove its control groups.
   around do |example|
-    groups = -> { Open3.capture3('find', '/sys/fs/cgroup', '-type', 'd').first.split("\n").grep(%r{/(payload|supervisor)(/|\z)}) }
+    groups = lambda do
+      Open3.capture3('find', '/sys/fs/cgroup', '-type', 'd').first.split("\n").grep(%r{/(payload|supervisor)(/|\z)})
+    end
     before = groups.call
     example.run
     (groups.call - before).sort.reverse_each { |group| Dir.rmdir(group) }
@@ -29,10 +31,13 @@ RSpec.describe "systemd's task limit", :packages do
         [Service]
         ExecStart=/bin/sh -c '#{show}; /lift-task-limit; #{show}; systemctl daemon-reload; #{show}'
       UNIT
-      options = %w[--bind-ro=/usr --register=no --keep-unit --private-network --console=pipe --boot systemd.unit=monit.service]
-      output, = Open3.capture2e('timeout', '-k', '5', '120', 'unshare', '--mount', 'systemd-nspawn', '--directory', root, *options, stdin_data: '')
+      options = %w[--bind-ro=/usr --register=no --keep-unit --private-network --console=pipe --boot
+                   systemd.unit=monit.service]
+      output, = Open3.capture2e('timeout', '-k', '5', '120', 'unshare', '--mount', 'systemd-nspawn', '--directory',
+                                root, *options, stdin_data: '')
       expect(File).to exist("#{root}/limits"), output
-      expect(File.readlines("#{root}/limits", chomp: true)).to match([/\ATasksMax=\d+\z/, 'TasksMax=infinity', 'TasksMax=infinity'])
+      expect(File.readlines("#{root}/limits", chomp: true))
+        .to match([/\ATasksMax=\d+\z/, 'TasksMax=infinity', 'TasksMax=infinity'])
     end
   end
 end

@@ -60,7 +60,8 @@ class TerminalRecording
   def animation(layer, number)
     total = @scenes.sum(&:seconds)
     from, to = [layer.from, layer.to].map { |second| (100.0 * second / total).round(1) }
-    "#l#{number} { opacity: #{layer.to == @scenes.first.seconds ? 1 : 0}; animation: l#{number} #{total}s step-end infinite } " \
+    "#l#{number} { opacity: #{layer.to == @scenes.first.seconds ? 1 : 0}; " \
+    "animation: l#{number} #{total}s step-end infinite } " \
       "@keyframes l#{number} { 0% { opacity: 0 } #{from}% { opacity: 1 } #{to}%, 100% { opacity: 0 } }"
   end
 
@@ -79,7 +80,11 @@ class TerminalRecording
         part.scan(/\d+/).each { |code| classes = code.to_i.zero? ? [] : classes | [SGR_CLASSES.fetch(code.to_i)] }
         next
       end
-      classes.empty? || part.empty? ? CGI.escapeHTML(part) : %(<tspan class="#{classes.join(' ')}">#{CGI.escapeHTML(part)}</tspan>)
+      if classes.empty? || part.empty?
+        CGI.escapeHTML(part)
+      else
+        %(<tspan class="#{classes.join(' ')}">#{CGI.escapeHTML(part)}</tspan>)
+      end
     end.join
   end
 end

@@ -11,7 +11,8 @@ module BackupHelpers
   OPS_WITH_PROXY = (ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-local')).freeze
   BINLOG_OPS_WITH_PROXY = (ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-binlogs')).freeze
   # Properties that keep the repository on the lab's share, which is `share` in the lab's directory on the host.
-  SHARE = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share', 'backup.interval' => '1s' }.freeze
+  SHARE = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share',
+            'backup.interval' => '1s' }.freeze
   RUN = 'galera-ctl backup'
   BROKEN_WINDOW_WARNING = /BackupNeeded: commits after .* cannot be restored/
   LOCAL_REPOSITORY_WARNING = /BackupRepositoryFault: backups are stored on the members' own disks/
@@ -23,14 +24,20 @@ module BackupHelpers
   def take_backup(instance) = expect_success(backup(instance, 'take')).text[/Taken: ([^,]+)/, 1]
   def backup_status(instance) = monitoring(instance).dig('host', 'backup_status') || {}
   def backup_warnings = warnings.grep(/\A(Backup|(PossibleDataLoss|UnsafeTables): backup )/)
-  def ledger_rows(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
+
+  def ledger_rows(instance)
+    rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
+  end
+
   def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
+
   def extra_store_entries(instance)
     vm = lab.vm(instance)
     Dir.children(vm.store('mariadb')) - %w[data galera] + Dir[vm.store('mariadb.verifying/*')]
   end
 
-  # Waits until the transaction with the GTID `last` is archived after the backup `after`, or else the newest. Returns its ID.
+  # Waits until the transaction with the GTID `last` is archived after the backup `after`, or else the newest. Returns
+  # its ID.
   def wait_archived(last = gtid, after: nil)
     wait("#{last} to be archived") do
       sleep 0.5
@@ -67,7 +74,9 @@ module BackupHelpers
   end
 
   # Runs a backup command, which gets the signal as it prints `text`. Returns the result.
-  def signal_on_output(signal, text, instance, *arguments) = run_with_signal_on_output(signal, text, instance, *RUN.split, *arguments)
+  def signal_on_output(signal, text, instance, *arguments)
+    run_with_signal_on_output(signal, text, instance, *RUN.split, *arguments)
+  end
 
   def kill_on_output(...) = expect(signal_on_output('KILL', ...).status).to eq(137)
 

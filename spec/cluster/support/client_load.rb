@@ -29,8 +29,9 @@ module ClusterSpec
     stats
   end
 
-  # Like `with_client_load`, and checks for the events that make clients wait for a timeout or a restart: a member that stops other
-  # than gracefully or loses quorum, and a proxy that rejects clients. `ci/bench pauses` measures how long clients do wait.
+  # Like `with_client_load`, and checks for the events that make clients wait for a timeout or a restart: a member that
+  # stops other than gracefully or loses quorum, and a proxy that rejects clients. `ci/bench pauses` measures how long
+  # clients do wait.
   def without_outage(what, &block)
     tails = ->(job, file) { lab.instances_with_job(job).map { |i| Lab::LogTail.new(lab.vm(i), file) } }
     logs = tails.call('mariadb', Lab::LogTail::SUPERVISOR) + tails.call('proxy', 'proxy/galera-proxy.log')

@@ -11,6 +11,9 @@ module CloudFoundry
 
   DATABASES = mariadb.fetch('seeded_databases')
   MY_CNF = mariadb.fetch('additional_my_cnf')
-  USER_PROPERTIES = mariadb.fetch('seeded_users').to_h { |name, user| ["mariadb.seeded_users.#{name}", user.merge('password' => PASSWORD)] }
-  PROPERTIES = { 'mariadb.seeded_databases' => DATABASES, 'mariadb.additional_my_cnf' => MY_CNF, **USER_PROPERTIES }.freeze
+  USER_PROPERTIES = mariadb.fetch('seeded_users').to_h do |name, user|
+    ["mariadb.seeded_users.#{name}", user.merge('password' => PASSWORD)]
+  end
+  PROPERTIES = { 'mariadb.seeded_databases' => DATABASES, 'mariadb.additional_my_cnf' => MY_CNF,
+                 **USER_PROPERTIES }.freeze
 end

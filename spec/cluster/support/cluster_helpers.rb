@@ -22,10 +22,12 @@ module ClusterSpec
   LEDGERS = {}
   # The agent requires every field of a request. `http` adds these, unless the example gives them.
   REQUEST_DEFAULTS = { '/v1/fence' => { is_coordinator: false, is_renewal: false }, '/v1/unfence' => { outcome: nil },
-                       '/v1/drain-clients' => { successor: nil }, '/v1/maintenance' => { replace_unreadable: false } }.freeze
+                       '/v1/drain-clients' => { successor: nil },
+                       '/v1/maintenance' => { replace_unreadable: false } }.freeze
 
-  # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so
-  # the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own setup of the lab.
+  # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any
+  # state, so the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own
+  # setup of the lab.
   def self.with_lab(context, name, rebuild_on_failure: true, **options)
     context.before(:context) do
       has_gate_example = self.class.descendant_filtered_examples.any? { |it| it.metadata[:gate] }
@@ -38,6 +40,7 @@ module ClusterSpec
     end
     context.after do |example|
       next unless rebuild_on_failure && example.exception
+
       keep_logs("line-#{example.metadata[:line_number]}")
       LEDGERS.delete(lab.name)
       lab.down
@@ -58,6 +61,7 @@ module ClusterSpec
   def self.require_default_manifest(options)
     removals = options.fetch(:ops) - Lab::OpsFiles.default('backup', 'backup-local', 'backup-binlogs', 'smoke-tests')
     return if removals.empty? && !options[:nodes]
+
     raise "examples tagged :gate need the default manifest, not #{removals} or nodes: #{options[:nodes].inspect}"
   end
 
@@ -66,6 +70,7 @@ module ClusterSpec
   def rows(instance, statement)
     result = lab.sql(instance, statement)
     raise "#{instance}: #{statement}: #{result}" unless result.ok?
+
     result.out.lines.map { |l| l.chomp.split("\t") }
   end
 
@@ -102,7 +107,9 @@ module ClusterSpec
       end
     end
     # Until a supervisor has seen Synced, it treats mariadbd as still starting and unable to handle SIGTERM.
-    wait('the supervisors to report serving') { instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) } }
+    wait('the supervisors to report serving') do
+      instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) }
+    end
     # The epoch history is on disk once the member state names the current epoch.
     wait('every member to persist its epoch') do
       instances.all? { |i| member_state(i).dig('data', 'epoch_id') && member_state(i).dig('join', 'pending').nil? }
@@ -120,7 +127,8 @@ module ClusterSpec
     raise e.exception([e.message, *statuses].join("\n"))
   end
 
-  # A member persists a peer that became Synced after it only some seconds later. Until then different rules apply to the member.
+  # A member persists a peer that became Synced after it only some seconds later. Until then different rules apply to
+  # the member.
   def wait_peers_known
     wait_healthy
     known_members = ->(i) { member_state(i).dig('peers', 'known_members').to_a.map { |peer| peer['name'] } }
@@ -130,19 +138,32 @@ module ClusterSpec
   end
 
   # A first deploy can finish while the last joiner still runs mariadb-upgrade.
-  def wait_post_sync_done = wait('every member to finish its post-sync steps') { lab.members.all? { |i| supervisor(i)&.then { |it| it['pending_post_sync'].nil? } } }
+  def wait_post_sync_done
+    wait('every member to finish its post-sync steps') do
+      lab.members.all? { |i| supervisor(i)&.then { |it| it['pending_post_sync'].nil? } }
+    end
+  end
 
   # A power loss before the SST is flushed can leave torn files.
-  def wait_sst_flushed = wait('all SSTs to be flushed to disk') { lab.members.none? { |i| member_state(i).dig('data', 'unsynced_sst') } }
+  def wait_sst_flushed
+    wait('all SSTs to be flushed to disk') { lab.members.none? { |i| member_state(i).dig('data', 'unsynced_sst') } }
+  end
 
-  def wait_no_differences = wait('the agents to know of no difference') { lab.members.all? { |i| observation(i).dig('consistency', 'differences').to_a.empty? } }
+  def wait_no_differences
+    wait('the agents to know of no difference') do
+      lab.members.all? { |i| observation(i).dig('consistency', 'differences').to_a.empty? }
+    end
+  end
 
   # Like `wait_healthy`, for the given members while the others are down.
   def wait_healthy_among(indexes, limit: 120) = wait_healthy(indexes.map { |i| lab.vm(i).name }, limit: limit)
 
   def state_path(instance, name) = lab.vm(instance).path("/var/vcap/store/mariadb/galera/#{name}.json")
   def read_state(instance, name) = JSON.parse(File.read(state_path(instance, name))).fetch('content')
-  def write_state(instance, name, content) = File.write(state_path(instance, name), JSON.dump(version: 1, release: '0.9.0', content: content))
+
+  def write_state(instance, name, content)
+    File.write(state_path(instance, name), JSON.dump(version: 1, release: '0.9.0', content: content))
+  end
 
   def member_state(instance)
     read_state(instance, 'member-state')
@@ -155,10 +176,12 @@ module ClusterSpec
   end
 
   # MariaDB's error log can contain binary data.
-  def log(instance, file = 'mariadb/galera-start.log') = lab.exec(instance, 'cat', "/var/vcap/sys/log/#{file}").out.scrub
+  def log(instance, file = 'mariadb/galera-start.log')
+    lab.exec(instance, 'cat', "/var/vcap/sys/log/#{file}").out.scrub
+  end
 
-  # Returns TLS handshake errors logged by Galera, the SST scripts and HAProxy. Agents log none and Galera only some; those show
-  # up as a failed join instead.
+  # Returns TLS handshake errors logged by Galera, the SST scripts and HAProxy. Agents log none and Galera only some;
+  # those show up as a failed join instead.
   def failed_handshakes
     lab.vms.flat_map do |vm|
       failure = 'handshake (fail|error)|certificate verify|v[13] alert|invalid peer certificate|SSL_(connect|accept)'
@@ -166,7 +189,8 @@ module ClusterSpec
     end.reject { |line| reset_by_agent_restart?(line) }
   end
 
-  # Returns whether a log line is about a health check that was still connecting when a deploy stopped the member's agent.
+  # Returns whether a log line is about a health check that was still connecting when a deploy stopped the member's
+  # agent.
   def reset_by_agent_restart?(line)
     member = line[/Server \w+\/mysql-(\d+) is DOWN.*SSL handshake failure"/, 1] or return false
     # haproxy.err.log repeats these lines of haproxy.log, without a time.
@@ -190,7 +214,10 @@ module ClusterSpec
     end
   end
 
-  def agent_config(instance) = JSON.parse(File.read(lab.vm(instance).job_file('galera-agent', 'config/galera-agent.yml')))
+  def agent_config(instance)
+    JSON.parse(File.read(lab.vm(instance).job_file('galera-agent', 'config/galera-agent.yml')))
+  end
+
   def credentials(instance) = agent_config(instance).values_at('username', 'password')
 
   # Calls the agent's API, over TLS if the agent requires it, and returns [status, body].
@@ -211,17 +238,23 @@ module ClusterSpec
   def agent_url(instance, path, from)
     tls = agent_config(from)['tls']
     return ["http://#{lab.address(instance)}:9200#{path}"] if tls.nil? || tls['allow_plaintext']
+
     dir = File.dirname(tls.fetch('certificate'))
     client = tls['client_ca'] ? %W[--cert #{dir}/client.pem --key #{dir}/client.key] : []
-    [*client, '--cacert', "#{dir}/ca.pem", '--resolve', "galera-agent:9200:#{lab.address(instance)}", "https://galera-agent:9200#{path}"]
+    [*client, '--cacert', "#{dir}/ca.pem", '--resolve', "galera-agent:9200:#{lab.address(instance)}",
+     "https://galera-agent:9200#{path}"]
   end
 
   # Returns the agent's metrics without the labels that every sample has.
   def metrics(instance, **options)
-    http(instance, '/metrics', **options).last.gsub(/deployment="[^"]+",cluster="[^"]+",member="[^"]+",?/, '').gsub('{}', '')
+    http(instance, '/metrics', **options).last.gsub(/deployment="[^"]+",cluster="[^"]+",member="[^"]+",?/, '')
+      .gsub('{}', '')
   end
 
-  def ctl(instance, *args, **options) = lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', *args, **options)
+  def ctl(instance, *args, **options)
+    lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', *args, **options)
+  end
+
   # Returns {} if the agent does not answer.
   def observation(instance)
     status, body = http(instance, '/v1/observation')
@@ -238,7 +271,9 @@ module ClusterSpec
 
   # Waits for a warning with this code whose message matches `pattern`, and returns the message.
   def wait_warning(code, pattern = //)
-    wait("the warning #{code} #{pattern.source}".strip) { warnings.filter_map { |it| it[/\A#{code}: (.*)/m, 1] }.grep(pattern).first }
+    wait("the warning #{code} #{pattern.source}".strip) do
+      warnings.filter_map { |it| it[/\A#{code}: (.*)/m, 1] }.grep(pattern).first
+    end
   end
 
   def supervisor(instance)
@@ -303,7 +338,11 @@ module ClusterSpec
   def open_group_port(instance) = lab.exec(instance, 'nft', 'delete table inet galera')
 
   # Returns the members that Galera has found to be ahead of their primary component.
-  def reversed_history = lab.members.select { |i| File.binread(lab.vm(i).vcap('sys', 'log', Lab::LogTail::SERVER)).include?('Reversing history') }
+  def reversed_history
+    lab.members.select do |i|
+      File.binread(lab.vm(i).vcap('sys', 'log', Lab::LogTail::SERVER)).include?('Reversing history')
+    end
+  end
 
   def with_program_wrapper(...) = lab.with_program_wrapper(...)
 
@@ -311,11 +350,13 @@ module ClusterSpec
   def isolate_and_wait(instance)
     lab.isolate(instance)
     others = lab.members - [lab.vm(instance).name]
-    wait("#{others.join(', ')} to form a primary component") { others.all? { |i| synced?(i, cluster_size: others.size.to_s) } }
+    wait("#{others.join(', ')} to form a primary component") do
+      others.all? { |i| synced?(i, cluster_size: others.size.to_s) }
+    end
   end
 
-  # Takes a global read lock, so that these members receive write-sets but do not apply them until they crash. Returns the threads
-  # that hold the locks; join them after the crash.
+  # Takes a global read lock, so that these members receive write-sets but do not apply them until they crash. Returns
+  # the threads that hold the locks; join them after the crash.
   def block_appliers(*instances)
     locks = instances.map do |i|
       Thread.new do
@@ -324,7 +365,9 @@ module ClusterSpec
         # Expected: the VM lost power.
       end
     end
-    wait("#{instances.join(', ')} to be locked") { instances.all? { |i| lab.sql(i, 'SHOW PROCESSLIST').out.include?('SLEEP') } }
+    wait("#{instances.join(', ')} to be locked") do
+      instances.all? { |i| lab.sql(i, 'SHOW PROCESSLIST').out.include?('SLEEP') }
+    end
     locks
   end
 
@@ -333,14 +376,16 @@ module ClusterSpec
     insert = "INSERT INTO ledger.entries VALUES ('#{note}')"
     result = lab.sql(instance, insert)
     # Create the table only if it is missing: a member that crashes while applying DDL has no position.
-    table = 'CREATE DATABASE IF NOT EXISTS ledger; CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
+    table =
+      'CREATE DATABASE IF NOT EXISTS ledger; CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
     result = lab.sql(instance, "#{table}; #{insert}") if result.err.match?(/ERROR (1049|1146)/)
     raise "not acknowledged: #{note}: #{result}" unless result.ok?
+
     ledger << note
   end
 
-  # Inserts rows continuously on this instance while the block runs, or until the connection fails. Adds the acknowledged rows to
-  # the ledger and returns their number.
+  # Inserts rows continuously on this instance while the block runs, or until the connection fails. Adds the
+  # acknowledged rows to the ledger and returns their number.
   def under_load(instance)
     write(instance, "load starts #{SecureRandom.hex(4)}")
     name, acknowledged, stopping = SecureRandom.hex(4), [], false
@@ -387,8 +432,8 @@ module ClusterSpec
     modes.call.flat_map { |i, all| all.drop(before[i].size) }
   end
 
-  # Expects that each member starts exactly once: one bootstraps, and the others join it. The block recovers the cluster and
-  # returns the start modes.
+  # Expects that each member starts exactly once: one bootstraps, and the others join it. The block recovers the cluster
+  # and returns the start modes.
   def expect_one_bootstrap
     expect(yield).to match_array(['Bootstrap'] + ['Join'] * (lab.members.size - 1))
     expect_nothing_lost
@@ -419,17 +464,23 @@ module ClusterSpec
   # Waits until the supervisor's status detail, which says what it waits for and why, matches `pattern`.
   def wait_detail(instance, pattern, limit = 60)
     with_supervisor_status_on_timeout([instance]) do
-      wait("the status of #{instance} to match #{pattern.inspect}", limit) { supervisor(instance)&.fetch('detail', '')&.match?(pattern) }
+      wait("the status of #{instance} to match #{pattern.inspect}", limit) do
+        supervisor(instance)&.fetch('detail', '')&.match?(pattern)
+      end
     end
   end
 
-  # Returns the size of the member's persisted last view, or nil if the supervisor has not seen the member catch up in that view.
+  # Returns the size of the member's persisted last view, or nil if the supervisor has not seen the member catch up in
+  # that view.
   def persisted_view_size(instance)
     view, checkpoint = member_state(instance)['last_view'].to_h.values_at('view', 'apply_checkpoint')
     view['members'].size if view && checkpoint && checkpoint['view'] == view.slice('representative', 'seq')
   end
 
-  def epoch_history(instance) = member_state(instance)['epoch_history'].map { |epoch| [epoch['bootstrapped_member'], epoch['proof'][/\w+/]] }
+  def epoch_history(instance)
+    member_state(instance)['epoch_history'].map { |epoch| [epoch['bootstrapped_member'], epoch['proof'][/\w+/]] }
+  end
+
   def data_path(_instance, *file) = File.join('/var/vcap/store/mariadb/data', *file)
   def upgrade_info_file = data_path(nil, lab.series.name == '10.11' ? 'mysql_upgrade_info' : 'mariadb_upgrade_info')
   def remove_data_files(instance, *files) = lab.exec(instance, 'rm', '-rf', *files.map { |f| data_path(instance, f) })

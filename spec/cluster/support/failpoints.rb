@@ -4,7 +4,8 @@ require 'shellwords'
 
 # Failpoints hold a program in one state, so that an example can act there however busy the machine is.
 module Failpoints
-  # A bash condition for `with_program_held`. It is true for a mariadbd that is to serve, and false for position recovery.
+  # A bash condition for `with_program_held`. It is true for a mariadbd that is to serve, and false for position
+  # recovery.
   SERVER_START = '$* == *--init-file*'
 
   # Copies stdin to stdout, and runs a command when a text arrives.
@@ -23,8 +24,8 @@ module Failpoints
     instances.reduce(block) { |inner, i| -> { lab.with_program_wrapper(i, name, commands, &inner) } }.call
   end
 
-  # While the block runs, a MariaDB program waits before it starts on these members, if the bash condition `only` is true. The block
-  # gets a lambda that returns the members on which the program is waiting.
+  # While the block runs, a MariaDB program waits before it starts on these members, if the bash condition `only` is
+  # true. The block gets a lambda that returns the members on which the program is waiting.
   def with_program_held(instances, name, only: '1', &block)
     with_hold(instances, name, ->(hold) { "[[ #{only} ]] && { #{hold}; }" }, &block)
   end
@@ -38,16 +39,22 @@ module Failpoints
     with_hold(instances, 'mariadb-backup', filtered, &block)
   end
 
-  # Runs one of the release's programs, which gets the signal at the instant that it prints `text`. Returns the result, with stderr
-  # merged into stdout.
+  # Runs one of the release's programs, which gets the signal at the instant that it prints `text`. Returns the result,
+  # with stderr merged into stdout.
   def run_with_signal_on_output(signal, text, instance, *command)
     library = File.join(lab.dir, 'signal_on_output.so')
-    Lab.run!('cc', '-shared', '-fPIC', '-o', library, File.join(__dir__, 'signal_on_output.c')) unless File.exist?(library)
+    unless File.exist?(library)
+      Lab.run!('cc', '-shared', '-fPIC', '-o', library, File.join(__dir__, 'signal_on_output.c'))
+    end
     variables = ["LD_PRELOAD=#{library}", "FAILPOINT_TEXT=#{text}", "FAILPOINT_SIGNAL=#{Signal.list.fetch(signal)}"]
     lab.exec(instance, 'sh', '-c', 'exec env "$@" 2>&1', 'sh', *variables, *command, limit: 240)
   end
 
-  def wait_suspended(instance, program) = wait("#{program} to be suspended on #{instance}") { lab.exec(instance, 'pgrep', '--runstates', 'T', '-x', program).ok? }
+  def wait_suspended(instance, program)
+    wait("#{program} to be suspended on #{instance}") do
+      lab.exec(instance, 'pgrep', '--runstates', 'T', '-x', program).ok?
+    end
+  end
 
   private
 

@@ -36,7 +36,8 @@ class ServiceProbe
   private
 
   def probe(address)
-    session = Lab::Connection.new(@lab, address, user: 'chaos', password: Chaos::PASSWORD, timeout: TIMEOUT, connect_timeout: TIMEOUT)
+    session = Lab::Connection.new(@lab, address, user: 'chaos', password: Chaos::PASSWORD, timeout: TIMEOUT,
+                                  connect_timeout: TIMEOUT)
     note = SecureRandom.hex(8)
     member = session.query("SELECT #{Lab::MEMBER_NAME}", 'SHOW COLUMNS FROM ledger.entries').dig(0, 0)
     session.query("SET innodb_lock_wait_timeout = #{TIMEOUT - 1}", 'BEGIN', 'SELECT id FROM ledger.shared FOR UPDATE')
@@ -65,7 +66,8 @@ module FaultCell
     { 'role' => 'schema', 'databases' => %w[ledger chaos], 'password' => password }
   end
   # Abandoned probes keep their sessions during a stall. Binary logs are one of the files that can fill a disk.
-  PROPERTIES = { 'mariadb.seeded_databases' => %w[ledger chaos], 'mariadb.seeded_users' => USERS, 'mariadb.max_connections' => 150,
+  PROPERTIES = { 'mariadb.seeded_databases' => %w[ledger chaos], 'mariadb.seeded_users' => USERS,
+                 'mariadb.max_connections' => 150,
                  'mariadb.binlog.enabled' => true, 'proxy.drain.delay' => '0s' }.freeze
 
   attr_reader :writer, :standby, :observer, :probe
@@ -82,12 +84,16 @@ module FaultCell
       CREATE TABLE IF NOT EXISTS ledger.shared (id INT PRIMARY KEY) IGNORE SELECT 1 AS id;
       DROP TABLE IF EXISTS chaos.lists, chaos.mutex, chaos.numbers, ledger.wide
     SQL
-    lab.members.each { |member| rows(member, 'FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY') }
+    lab.members.each do |member|
+      rows(member, 'FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY')
+    end
     @writer = current_writer
     @observer, @standby = lab.members - [writer]
     @transactions = Chaos::Transactions.new(lab).tap(&:start)
     @probe, @statuses = ServiceProbe.new(lab, ledger), []
-    wait('lasting contact with the proxies') { lab.members.all? { |member| writer_status(member)['proxy_contact'] == 'lasting' } }
+    wait('lasting contact with the proxies') do
+      lab.members.all? { |member| writer_status(member)['proxy_contact'] == 'lasting' }
+    end
   end
 
   def stop_clients = [@probe, @transactions].compact.each(&:stop)
@@ -118,11 +124,13 @@ module FaultCell
     raise e.exception("#{e.message}; the last status was: #{@statuses.last.text}")
   end
 
-  # Runs the command of that status's first step as root on a VM, and returns its output. A step without a command only has its text.
+  # Runs the command of that status's first step as root on a VM, and returns its output. A step without a command only
+  # has its text.
   def run_first_step(matching:, on:)
     step = @named.first_step
     expect(step&.values&.join(' ')).to match(matching)
     return unless step['command'] && on
+
     # A stemcell's monit finds its configuration without an option.
     script = %(monit() { command #{Lab::BoshAgent::MONIT.join(' ')} "$@"; }\n#{step['command']})
     lab.exec(on, 'bash', '-c', script).tap { |result| expect(result).to be_ok }.out
@@ -136,7 +144,9 @@ module FaultCell
   # Waits, and keeps polling the status, until clients are served by a member other than the writer.
   def wait_failover
     from = now
-    wait("another member than #{writer} to serve", 120) { poll_status(observer) && probe.served_since?(from) && probe.served_by != writer }
+    wait("another member than #{writer} to serve", 120) do
+      poll_status(observer) && probe.served_since?(from) && probe.served_by != writer
+    end
   end
 
   # Keeps the fault for longer than any timer that could move the role, and expects that the same writer serves.

@@ -23,6 +23,7 @@ class GuidePage
     index = -1
     File.write(@file, text.gsub(FENCE) do |original|
       next original unless (index += 1) == block.index
+
       indent = original[/\A */]
       ["```#{block.language}", *code.lines, '```'].map { |line| "#{indent}#{line}".rstrip }.join("\n")
     end)

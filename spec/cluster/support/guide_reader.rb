@@ -5,12 +5,13 @@ require_relative 'cluster_helpers'
 require_relative 'guide_page'
 require_relative '../../../ci/lab.d/manifest'
 
-# Follows a page of the user guide in a lab, as a reader would. It starts on the workstation, where `bosh` and `credhub` are
-# mapped to the lab's director. `bosh ssh` and `sudo -i` open a shell on a VM, and `exit` leaves it. An unknown command or a
-# command that fails raises an error.
+# Follows a page of the user guide in a lab, as a reader would. It starts on the workstation, where `bosh` and `credhub`
+# are mapped to the lab's director. `bosh ssh` and `sudo -i` open a shell on a VM, and `exit` leaves it. An unknown
+# command or a command that fails raises an error.
 #
-# `sh` and `sql` blocks are run, and `yaml` blocks are saved under the name given before them. A `text` block shows the output
-# of the preceding block. It is not compared, because times and IDs vary; UPDATE_GOLDEN=1 replaces it with the real output.
+# `sh` and `sql` blocks are run, and `yaml` blocks are saved under the name given before them. A `text` block shows the
+# output of the preceding block. It is not compared, because times and IDs vary; UPDATE_GOLDEN=1 replaces it with the
+# real output.
 class GuideReader
   DEPLOYMENT = 'mariadb-galera'
   VARIABLE = %r{/DIRECTOR/#{DEPLOYMENT}/(\w+)}
@@ -27,17 +28,20 @@ class GuideReader
 
   # Runs the page, or one section of it, and returns the output of each block that has a sample.
   #
-  # `samples` has one pattern per sample. A block that only reads is repeated until its output matches, and any other block must
-  # match at once. `placeholders` maps text in a command to a function that gets the earlier outputs and returns its replacement.
+  # `samples` has one pattern per sample. A block that only reads is repeated until its output matches, and any other
+  # block must match at once. `placeholders` maps text in a command to a function that gets the earlier outputs and
+  # returns its replacement.
   def follow(path, heading = nil, samples:, placeholders: {})
     page = GuidePage.new(path)
     blocks = page.blocks(heading)
     sample_count = blocks.count { |block| block.language == 'text' }
     raise "#{path} does not have #{samples.size} samples" unless sample_count == samples.size
+
     @sessions, @outputs, @placeholders = [], [], placeholders
     [*blocks, nil].each_cons(2) do |block, following|
       next if block.language == 'text'
       next run_block(block) unless following&.language == 'text'
+
       @outputs << run_until(block, samples.fetch(@outputs.size))
       page.rewrite(following, shorten(@outputs.last)) if ENV['UPDATE_GOLDEN']
     end
@@ -56,6 +60,7 @@ class GuideReader
     output = run_block(block)
     return output if output.match?(pattern)
     raise "expected #{pattern.inspect} from:\n#{block.code}but got:\n#{output}" unless read_only?(block)
+
     begin
       Lab.wait(pattern.inspect, 90, pause: 1) { (output = run_line(block.code.lines.last.chomp)).match?(pattern) }
     rescue Lab::Error => e
@@ -69,6 +74,7 @@ class GuideReader
     when 'sh' then block.code.gsub(/\\\n */, '').lines(chomp: true).map { |line| run_line(line) }.join
     when 'sql'
       raise 'no SQL client is open' unless @sessions.last == :sql
+
       on_vm("#{@sql_client} --table", stdin: block.code)
     when 'yaml'
       name = block.intro[/Save .* as `(\S+)`:\s*\z/, 1] or raise "no file name for:\n#{block.code}"
@@ -98,6 +104,7 @@ class GuideReader
   def on_workstation(line)
     command, file = line.split(' > ')
     return File.write(local(file), on_workstation(command)).then { nil } if file
+
     case command
     # The lab runs the jobs of the working tree, so there is no tarball to build or upload.
     when 'ci/release', "bosh upload-release #{DEPLOYMENT}.tgz", "export BOSH_DEPLOYMENT=#{DEPLOYMENT}" then nil
@@ -117,6 +124,7 @@ class GuideReader
     script = [define_monit, *@shell_setup, line.sub(/ -p(?= )/) { " -p#{password}" }]
     result = @lab.exec(@instance, 'bash', '-ec', "exec 2>&1\n#{script.join("\n")}", stdin: stdin, limit: 240)
     return result.out if result.ok? || (line == 'galera-ctl status' && UNHEALTHY_EXIT_CODES.cover?(result.status))
+
     raise "exit code #{result.status} on #{@instance} from: #{line}\n#{result}"
   end
 

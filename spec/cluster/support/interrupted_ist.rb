@@ -43,7 +43,9 @@ RSpec.shared_examples 'an interrupted IST' do
     expect_no_sst do
       lab.close_port(2, 4568)
       lab.start(2, await: false)
-      wait('InnoDB to start and the supervisor to record the IST') { wsrep(2, 'local_state') == '1' && member_state(2).dig('join', 'pending', 'is_ist') }
+      wait('InnoDB to start and the supervisor to record the IST') do
+        wsrep(2, 'local_state') == '1' && member_state(2).dig('join', 'pending', 'is_ist')
+      end
       lab.power_off(2)
       FileUtils.rm_r(lab.vm(2).vcap('sys/log'))
       lab.heal
@@ -71,8 +73,12 @@ RSpec.shared_examples 'an interrupted IST' do
       [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
       before = log(2).size
       lab.kill_together(0, 1)
-      wait('Galera on mysql/2 to report non-Primary') { log(2, 'mariadb/mariadb.err.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no'] }
-      aborted = wait('the supervisor to choose a start mode again') { log(2)[before..][/mariadbd\.stopping.*start\.decided/m] }
+      wait('Galera on mysql/2 to report non-Primary') do
+        log(2, 'mariadb/mariadb.err.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no']
+      end
+      aborted = wait('the supervisor to choose a start mode again') do
+        log(2)[before..][/mariadbd\.stopping.*start\.decided/m]
+      end
       expect(aborted).to include('the primary component that this member was joining is gone')
       start_all
     end

@@ -3,7 +3,8 @@
 require_relative '../../../ci/lab.d/source_servers'
 require_relative 'cluster_helpers'
 
-# A guide in src/guide/how-to/migrate. The page for pxc-release is the base, and the other page has the commands that differ.
+# A guide in src/guide/how-to/migrate. The page for pxc-release is the base, and the other page has the commands that
+# differ.
 class MigrationGuide
   # `place` is the block's first line without "# On ".
   Block = Struct.new(:place, :script)
@@ -17,9 +18,11 @@ class MigrationGuide
   def blocks(heading)
     base = section_blocks(@base_text, heading)
     raise "the guide has no commands under #{heading}" if base.empty?
+
     replacements = section_blocks(@text, heading).group_by(&:place)
     merged = base.map { |block| replacements[block.place]&.shift || block }
     raise "a block under #{heading} replaces nothing" unless replacements.values.all?(&:empty?)
+
     merged
   end
 
@@ -31,14 +34,18 @@ class MigrationGuide
 
   private
 
-  def read_page(release) = File.read(File.join(RELEASE_DIR, 'src/guide/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
+  def read_page(release)
+    File.read(File.join(RELEASE_DIR, 'src/guide/how-to/migrate', "from-#{release}.md"), encoding: 'UTF-8')
+  end
 
   def section_blocks(text, heading)
     section = text[/^\#{2,3} #{heading}\b.*?(?=^\#{2,3} )/m].to_s
     code(section, 'sh').map { |script| Block.new(script[/\A# On (.*)/, 1], script) }
   end
 
-  def code(text, language) = text.scan(/^( *)```#{language}\n(.*?)^ *```/m).map { |indent, body| body.gsub(/^#{indent}/, '') }
+  def code(text, language)
+    text.scan(/^( *)```#{language}\n(.*?)^ *```/m).map { |indent, body| body.gsub(/^#{indent}/, '') }
+  end
 end
 
 # A source server on an extra VM in the lab's network, with the paths and the default settings of its BOSH release.
@@ -61,26 +68,40 @@ class OldMember
     FileUtils.mkdir_p(vm.vcap('jobs', job, 'config'))
     File.write(vm.vcap('jobs', job, 'config/mylogin.cnf'), "[client]\nuser=root\nsocket=#{SOCKET}\n")
     common = %W[--no-defaults --user=root --basedir=#{@prefix} --datadir=/tmp/data]
-    initialize_data = @mysql_version ? ["#{@prefix}/bin/mysqld", *common, *options, '--initialize-insecure'] : ["#{@prefix}/bin/mysql_install_db", *common]
+    initialize_data =
+      if @mysql_version
+        ["#{@prefix}/bin/mysqld", *common, *options, '--initialize-insecure']
+      else
+        ["#{@prefix}/bin/mysql_install_db", *common]
+      end
     installed = vm.exec(*initialize_data)
     raise "cannot initialize #{vm.name}: #{installed}" unless installed.ok?
-    vm.exec('sh', '-c', '"$@" >/var/vcap/sys/log/server.log 2>&1 &', 'sh', "#{@prefix}/bin/mysqld", *common, *options, "--socket=#{SOCKET}",
-            *%w[--server-id=1 --log-bin=mysql-bin --binlog-format=ROW --skip-name-resolve --event-scheduler=ON --performance-schema=OFF])
+
+    vm.exec('sh', '-c', '"$@" >/var/vcap/sys/log/server.log 2>&1 &', 'sh', "#{@prefix}/bin/mysqld", *common, *options,
+            "--socket=#{SOCKET}",
+            *%w[--server-id=1 --log-bin=mysql-bin --binlog-format=ROW --skip-name-resolve --event-scheduler=ON
+                --performance-schema=OFF])
     Lab.wait("#{vm.name} to accept connections", 60, pause: 0.5) { client('SELECT 1').ok? }
   end
 
   def sql(statements) = client(statements).tap { |result| raise "#{vm.name}: #{result}" unless result.ok? }.out
 
   def client(statements, user: 'root')
-    vm.exec("#{@prefix}/bin/mysql", *%W[--no-defaults --user=#{user} --socket=#{SOCKET} --default-character-set=utf8mb4 --skip-column-names], stdin: statements)
+    vm.exec("#{@prefix}/bin/mysql",
+            *%W[--no-defaults --user=#{user} --socket=#{SOCKET} --default-character-set=utf8mb4 --skip-column-names],
+            stdin: statements)
   end
 
   private
 
   def options
-    return %w[--character-set-server=utf8 --collation-server=utf8_unicode_ci --sql-mode=NO_AUTO_CREATE_USER,NO_ENGINE_SUBSTITUTION,STRICT_ALL_TABLES] unless @mysql_version
+    unless @mysql_version
+      return %w[--character-set-server=utf8 --collation-server=utf8_unicode_ci
+                --sql-mode=NO_AUTO_CREATE_USER,NO_ENGINE_SUBSTITUTION,STRICT_ALL_TABLES]
+    end
     # pxc-release enables GTIDs only without Galera. One series tests each setting.
-    %w[--character-set-server=utf8mb4 --collation-server=utf8mb4_0900_ai_ci --authentication-policy=mysql_native_password --mysqlx=OFF
+    %w[--character-set-server=utf8mb4 --collation-server=utf8mb4_0900_ai_ci
+       --authentication-policy=mysql_native_password --mysqlx=OFF
        --require-secure-transport=ON --innodb-redo-log-capacity=8M] +
       (@mysql_version == '8.4' ? %w[--mysql-native-password=ON --gtid-mode=ON --enforce-gtid-consistency=ON] : [])
   end

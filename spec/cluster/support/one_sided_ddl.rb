@@ -3,7 +3,8 @@
 require_relative 'client_load'
 require_relative 'writer_helpers'
 
-# For specs in which a DDL statement fails on some members only. The lab needs proxies and ClusterSpec::CLIENT_PROPERTIES.
+# For specs in which a DDL statement fails on some members only. The lab needs proxies and
+# ClusterSpec::CLIENT_PROPERTIES.
 module OneSidedDdl
   ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD KEY (price), ALGORITHM=COPY'
   SHORT_TIMEOUT = 0.1
@@ -11,7 +12,9 @@ module OneSidedDdl
   def self.included(group)
     group.include WriterHelpers
     group.before do
-      rows(0, "#{Lab::LedgerWriter::CREATE_TABLE}; CREATE OR REPLACE TABLE ledger.orders (id INT PRIMARY KEY, price INT, quantity INT)")
+      rows(0,
+           "#{Lab::LedgerWriter::CREATE_TABLE}; " \
+           'CREATE OR REPLACE TABLE ledger.orders (id INT PRIMARY KEY, price INT, quantity INT)')
       rows(0, 'INSERT INTO ledger.orders SELECT seq, 10, 1 FROM ledger.seq_1_to_60000')
       lab.members.each { |member| rows(member, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.orders') }
       @writer = current_writer
@@ -24,11 +27,16 @@ module OneSidedDdl
   def standbys = lab.members - [writer]
   def status_text(member = writer) = ctl(member, 'status').text.gsub(/\s+/, ' ')
   def quarantines(member) = Dir[lab.vm(member).path('/var/vcap/store/mariadb/data.quarantined-*')]
-  def delete_quarantine(member) = lab.exec(member, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.quarantined-* /var/vcap/store/mariadb/data.abandoned-*')
+
+  def delete_quarantine(member)
+    lab.exec(member, 'sh', '-c',
+             'rm -rf /var/vcap/store/mariadb/data.quarantined-* /var/vcap/store/mariadb/data.abandoned-*')
+  end
 
   # Runs the statements in a new application session, and returns the error of the one that failed.
   def error_of(*statements, instance: 'proxy/0')
-    session = Lab::Connection.new(lab, lab.address(instance), user: 'client', password: 'secret', timeout: 300, connect_timeout: 30)
+    session = Lab::Connection.new(lab, lab.address(instance), user: 'client', password: 'secret', timeout: 300,
+                                  connect_timeout: 30)
     session.query(*statements)
     nil
   rescue Lab::Connection::Lost => e
@@ -37,8 +45,11 @@ module OneSidedDdl
     session&.close
   end
 
-  # The writer closes its sessions as it leaves, so the client may get a lost connection instead of the statement's error.
-  def time_out(statement = ADD_DISCOUNT) = expect(error_of("SET max_statement_time = #{SHORT_TIMEOUT}", statement)).to be_truthy
+  # The writer closes its sessions as it leaves, so the client may get a lost connection instead of the statement's
+  # error.
+  def time_out(statement = ADD_DISCOUNT)
+    expect(error_of("SET max_statement_time = #{SHORT_TIMEOUT}", statement)).to be_truthy
+  end
 
   # Writes through the proxies while the block runs, so that transactions queue behind each DDL statement.
   def with_writes
@@ -65,7 +76,9 @@ module OneSidedDdl
   end
 
   def wait_rejoined(member)
-    with_supervisor_status_on_timeout([member]) { wait("#{member} to quarantine its data", 120) { quarantines(member).any? } }
+    with_supervisor_status_on_timeout([member]) do
+      wait("#{member} to quarantine its data", 120) { quarantines(member).any? }
+    end
     wait_healthy(limit: 200)
   end
 

@@ -47,8 +47,10 @@ class Prometheus
 
   # Returns no samples while Prometheus is starting, and fails for an invalid query.
   def query(expression)
-    body = @lab.exec(0, 'curl', '--silent', '--max-time', '20', '--data-urlencode', "query=#{expression}", 'http://127.0.0.1:9090/api/v1/query').out
+    body = @lab.exec(0, 'curl', '--silent', '--max-time', '20', '--data-urlencode', "query=#{expression}",
+                     'http://127.0.0.1:9090/api/v1/query').out
     return [] unless body.start_with?('{')
+
     JSON.parse(body).dig('data', 'result') or raise "#{expression}: #{body}"
   end
 end

@@ -38,7 +38,9 @@ module WriterHelpers
   def current_writer(members = lab.members)
     wait('the proxies and the members to agree on one writer') do
       name, *others = proxies.map { |proxy| served_by(proxy) }.uniq
-      is_ready = ->(status) { status['holder'] == name && status.dig('candidacy', 'is_draining') == false && !status['successor'] }
+      is_ready = lambda do |status|
+        status['holder'] == name && status.dig('candidacy', 'is_draining') == false && !status['successor']
+      end
       name if others.empty? && members.all? { |member| is_ready.call(writer_status(member)) }
     end
   end

@@ -24,12 +24,14 @@ module Rendering
 
   def members(count = 3)
     Array.new(count) do |n|
-      { 'name' => 'mysql', 'index' => n, 'id' => "id-#{n}", 'az' => "z#{n + 1}", 'address' => "10.0.0.#{n + 4}", 'bootstrap' => n.zero?, 'properties' => {} }
+      { 'name' => 'mysql', 'index' => n, 'id' => "id-#{n}", 'az' => "z#{n + 1}", 'address' => "10.0.0.#{n + 4}",
+        'bootstrap' => n.zero?, 'properties' => {} }
     end
   end
 
   def mariadb_link(count = 3, properties = {})
-    shared = { 'cluster_name' => 'galera', 'port' => 3306, 'agent_timeout' => '3s', 'stall_timeout' => '10m', 'stall_timeout_overrides' => {} }
+    shared = { 'cluster_name' => 'galera', 'port' => 3306, 'agent_timeout' => '3s', 'stall_timeout' => '10m',
+               'stall_timeout_overrides' => {} }
     { 'instances' => members(count), 'properties' => shared.merge(properties) }
   end
 
@@ -40,7 +42,8 @@ module Rendering
 
   def proxy_link(count = 2)
     instances = Array.new(count) do |n|
-      { 'name' => 'proxy', 'index' => n, 'id' => "proxy-#{n}", 'az' => "z#{n + 1}", 'address' => "10.0.0.#{n + 20}", 'bootstrap' => n.zero?, 'properties' => {} }
+      { 'name' => 'proxy', 'index' => n, 'id' => "proxy-#{n}", 'az' => "z#{n + 1}", 'address' => "10.0.0.#{n + 20}",
+        'bootstrap' => n.zero?, 'properties' => {} }
     end
     { 'instances' => instances, 'properties' => { 'port' => 3306 } }
   end
@@ -50,13 +53,18 @@ module Rendering
       'mariadb-11-8' => { 'instances' => members(count), 'properties' => {} } }
   end
 
-  def instance_spec(index) = { 'name' => 'mysql', 'index' => index, 'id' => "id-#{index}", 'address' => "10.0.0.#{index + 4}", 'bootstrap' => index.zero?, 'persistent_disk' => 1024 }
+  def instance_spec(index)
+    { 'name' => 'mysql', 'index' => index, 'id' => "id-#{index}", 'address' => "10.0.0.#{index + 4}",
+      'bootstrap' => index.zero?, 'persistent_disk' => 1024 }
+  end
 
   # Uses the members' instance IDs, so that `instance_spec` also identifies an arbitrator.
   def arbitrator_link = { 'instances' => members.map { |m| m.merge('name' => 'arbitrator') }, 'properties' => {} }
 
   # The instance spec of one of the link's instances, such as a proxy on a dedicated VM.
-  def instance_spec_from(link, index) = link['instances'].fetch(index).slice('name', 'index', 'id', 'address', 'bootstrap')
+  def instance_spec_from(link, index)
+    link['instances'].fetch(index).slice('name', 'index', 'id', 'address', 'bootstrap')
+  end
 
   def render(name, file, properties: {}, links: self.links, index: 1, spec: nil)
     needs_arbitrator = name == 'arbitrator' && links.any? && !links.key?('arbitrator')
@@ -70,7 +78,9 @@ module Rendering
   def render_job(name, **options) = job(name).destinations.to_h { |file| [file, render(name, file, **options)] }
 
   # Like `render_job`, but without validation, so that placeholders can stand in for certificates and other values.
-  def render_unvalidated(name, **options) = (job(name).destinations - ["validation/#{name}"]).to_h { |file| [file, render(name, file, **options)] }
+  def render_unvalidated(name, **options)
+    (job(name).destinations - ["validation/#{name}"]).to_h { |file| [file, render(name, file, **options)] }
+  end
 
   def deep_merge(one, other) = one.merge(other) { |_, a, b| a.is_a?(Hash) && b.is_a?(Hash) ? deep_merge(a, b) : b }
 
@@ -100,6 +110,7 @@ module Rendering
     builds = Dir[File.join(RELEASE_DIR, 'target', ENV.fetch('LAB_PROFILE', '{release,debug}'), 'mariadb-galera')]
     built = builds.max_by { |file| File.mtime(file) }
     raise 'the executables are not built: run cargo build' unless built
+
     Lab::Packages.link_programs(File.dirname(built)) | [File.join(File.dirname(built), 'galera-backup')]
   end
 

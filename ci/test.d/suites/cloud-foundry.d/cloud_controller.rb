@@ -12,7 +12,8 @@ require 'json'
 require 'steno/steno'
 require 'cloud_controller/db'
 
-# Some migrations refer to Config. Its file also requires the Diego client, which no migration uses and which needs many more gems.
+# Some migrations refer to Config. Its file also requires the Diego client, which no migration uses and which needs many
+# more gems.
 $LOADED_FEATURES.concat(%w[instances_reporters runners stagers].map { |name| "cloud_controller/backends/#{name}.rb" })
 require 'cloud_controller/config'
 

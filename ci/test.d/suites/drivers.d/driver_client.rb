@@ -4,16 +4,17 @@ require 'io/wait'
 require 'tmpdir'
 require_relative '../../../../spec/cluster/support/guide_page'
 
-# Runs a pool example of "Connect applications" inside the client program of its language. Each program runs one transaction
-# per line of input, and answers with a line that starts with `ok`, `disconnect` or the server's error code. The word
-# `committing` comes first if the program has sent COMMIT.
+# Runs a pool example of "Connect applications" inside the client program of its language. Each program runs one
+# transaction per line of input, and answers with a line that starts with `ok`, `disconnect` or the server's error code.
+# The word `committing` comes first if the program has sent COMMIT.
 class DriverClient
   PAGE = 'how-to/use/connect-applications.md'
   HOST = 'sql.mariadb-galera.internal'
   COMMANDS = { 'java' => %w[java Client.java], 'go' => %w[go run client.go], 'python' => %w[/usr/bin/python3 client.py],
                'ruby' => %w[ruby client.rb], 'js' => %w[node client.cjs], 'php' => %w[php client.php] }.freeze
   # Where `ci/setup drivers` installs the drivers. Set these variables to test other versions.
-  LIBRARIES = { 'CLASSPATH' => %w[mariadb-java-client HikariCP slf4j-api slf4j-nop].map { |jar| "/usr/share/java/#{jar}.jar" }.join(':'),
+  LIBRARIES = { 'CLASSPATH' => %w[mariadb-java-client HikariCP slf4j-api slf4j-nop]
+    .map { |jar| "/usr/share/java/#{jar}.jar" }.join(':'),
                 'GOPATH' => '/usr/share/gocode', 'NODE_PATH' => '/var/tmp/mariadb-galera-drivers/node_modules' }.freeze
 
   attr_reader :language
@@ -36,6 +37,7 @@ class DriverClient
     @pipe.puts(statement)
     answer = @pipe.gets if @pipe.wait_readable(60 * Lab::TIMEOUT_FACTOR)
     raise "the #{language} client did not answer: #{File.read(@log)}" unless answer
+
     @sent_commit = answer.start_with?('committing ')
     answer.chomp.delete_prefix('committing ')
   end

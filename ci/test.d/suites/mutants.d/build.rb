@@ -11,7 +11,8 @@ module Mutants
     # The packages whose tests run. Each executable also exercises the mutants in the crates that it depends on.
     PACKAGES = %w[galera protocol operations diagnostics galera-backup].freeze
     CARGO = %w[cargo test --locked --lib --no-run --quiet --message-format json] + PACKAGES.flat_map do |name|
-      ['--package', name, '--config', "profile.dev.package.#{name}.opt-level=0", '--config', "profile.dev.package.#{name}.debug=false"]
+      ['--package', name, '--config', "profile.dev.package.#{name}.opt-level=0", '--config',
+       "profile.dev.package.#{name}.debug=false"]
     end
     MARKER = %r{/\*mutant (\d+)\*/}
 
@@ -21,8 +22,8 @@ module Mutants
     def initialize(mutants)
       @mutants = mutants
       FileUtils.mkdir_p(TREE)
-      # rustc checks types before borrows, and a crate only after its dependencies, so it takes several rounds to remove all
-      # mutants that do not compile.
+      # rustc checks types before borrows, and a crate only after its dependencies, so it takes several rounds to remove
+      # all mutants that do not compile.
       compile until @executables
     end
 
@@ -31,15 +32,22 @@ module Mutants
     def compile
       write_tree
       warn "compiling #{mutants.size} mutants"
-      output, status = Open3.capture2({ 'CARGO_TARGET_DIR' => File.dirname(OUT) }, *CARGO, chdir: TREE, err: File.join(OUT, 'build.log'))
+      output, status = Open3.capture2({ 'CARGO_TARGET_DIR' => File.dirname(OUT) }, *CARGO, chdir: TREE,
+                                      err: File.join(OUT, 'build.log'))
       messages = output.lines.map { |line| JSON.parse(line) }
       if status.success?
-        @executables = messages.select { |message| message['executable'] }.to_h { |message| [File.dirname(message['manifest_path']), message['executable']] }
+        @executables = messages
+          .select { |message| message['executable'] }
+          .to_h { |message| [File.dirname(message['manifest_path']), message['executable']] }
         return
       end
-      errors = messages.filter_map { |message| message['message'] }.select { |message| message['level'] == 'error' && message['spans'].any? }
+      errors = messages
+        .filter_map { |message| message['message'] }
+        .select { |message| message['level'] == 'error' && message['spans'].any? }
       errors_by_mutant = errors.group_by { |error| mutant_number_at(error['spans'].find { |span| span['is_primary'] }) }
-      Mutants.fail!("the build failed; see #{OUT}/build.log\n#{errors_by_mutant[0]&.map { |e| e['rendered'] }&.join}") if errors_by_mutant.empty? || errors_by_mutant[0]
+      if errors_by_mutant.empty? || errors_by_mutant[0]
+        Mutants.fail!("the build failed; see #{OUT}/build.log\n#{errors_by_mutant[0]&.map { |e| e['rendered'] }&.join}")
+      end
       @mutants = mutants.reject { |mutant| errors_by_mutant.key?(mutant.number) }
     end
 
@@ -50,13 +58,17 @@ module Mutants
     end
 
     def write_tree
-      system('rsync', '-rlc', '--delete', *%w[Cargo.toml Cargo.lock README.md src spec docs jobs], TREE, exception: true)
+      system('rsync', '-rlc', '--delete', *%w[Cargo.toml Cargo.lock README.md src spec docs jobs], TREE,
+             exception: true)
       mutants.group_by(&:file).each do |file, all|
         text = all.first.text.dup
-        all.group_by(&:body).values.flat_map { |function_mutants| insertions(function_mutants) }.sort.reverse_each { |offset, code| text.insert(offset, code) }
+        all.group_by(&:body).values
+          .flat_map { |function_mutants| insertions(function_mutants) }.sort
+          .reverse_each { |offset, code| text.insert(offset, code) }
         File.write(File.join(TREE, file), text)
       end
-      mutants.map { |mutant| mutant.file[%r{\Asrc/[^/]+}] }.uniq.each { |dir| add_switch(File.join(TREE, dir, 'lib.rs')) }
+      mutants.map { |mutant| mutant.file[%r{\Asrc/[^/]+}] }.uniq
+        .each { |dir| add_switch(File.join(TREE, dir, 'lib.rs')) }
     end
 
     def add_switch(crate_root)
@@ -69,8 +81,12 @@ module Mutants
       # All returns from a function need the same type, but each closure has its own, so collect iterators into a Vec.
       item = first.return_type[/\A-> impl \w*Iterator<Item ?= ?(.*?)>( ?\+.*)?\z/, 1]
       open, close = item ? ["Vec::<#{item}>::from_iter({", '}).into_iter()'] : %w[{ }]
-      arms = function_mutants.map { |mutant| "/*mutant #{mutant.number}*/ #{mutant.number} => return #{open}#{mutant.mutated_body}#{close},\n" }
-      [[first.body.begin, "match crate::mutant(#{first.function.inspect}) {\n#{arms.join}/*mutant 0*/ _ => {} }; #{open}"], [first.body.end, close]]
+      arms = function_mutants.map do |mutant|
+        "/*mutant #{mutant.number}*/ #{mutant.number} => return #{open}#{mutant.mutated_body}#{close},\n"
+      end
+      [[first.body.begin,
+        "match crate::mutant(#{first.function.inspect}) {\n#{arms.join}/*mutant 0*/ _ => {} }; #{open}"],
+       [first.body.end, close]]
     end
   end
 end

@@ -23,10 +23,16 @@ module Mutants
     # Lists the mutants in `files`. The default is all pure parsing and decision code.
     def self.list(files)
       files = DEFAULT_FILES if files.empty?
-      list, status = Open3.capture2(*%w[cargo mutants --workspace --config ci/test.d/suites/mutants.d/mutants.toml --list --json], *files.flat_map { |f| ['--file', f] })
-      Mutants.fail!('`cargo mutants --list` failed. To install it, run: cargo install cargo-mutants --locked') unless status.success?
+      list, status = Open3.capture2(
+        *%w[cargo mutants --workspace --config ci/test.d/suites/mutants.d/mutants.toml --list --json],
+        *files.flat_map { |f| ['--file', f] }
+      )
+      unless status.success?
+        Mutants.fail!('`cargo mutants --list` failed. To install it, run: cargo install cargo-mutants --locked')
+      end
       texts, name_counts = Hash.new { |all, file| all[file] = File.read(file) }, Hash.new(0)
-      # Skip mutants outside functions. They change factors in constants such as 24 * 3600, which are settings, not rules.
+      # Skip mutants outside functions. They change factors in constants such as 24 * 3600, which are settings, not
+      # rules.
       JSON.parse(list).select { |json| json['function'] }.map.with_index(1) do |json, number|
         # Drop the line and column, so that the name is stable when the surrounding code changes.
         name = json.fetch('name').sub(/:\d+:\d+:/, ':').split.join(' ')
@@ -41,7 +47,8 @@ module Mutants
     # The range between the function's braces. In rustfmt's output, the opening brace ends a line.
     def body
       @body ||= char_range(@json['function']['span']).then do |function|
-        text.index(/\{$/, text.index(/^\s*(pub\S* )?(const )?fn /, text.rindex(/^/, function.begin))) + 1...function.end - 1
+        text.index(/\{$/, text.index(/^\s*(pub\S* )?(const )?fn /, text.rindex(/^/, function.begin))) +
+          1...function.end - 1
       end
     end
 
@@ -53,12 +60,16 @@ module Mutants
       "#{text[body.begin...change.begin]} #{@json['replacement']} #{text[change.end...body.end]}"
     end
 
-    def source_line = @json['span']['start'].then { |at| "#{at['line']}:#{at['column']}: #{text.lines[at['line'] - 1].strip}" }
+    def source_line
+      @json['span']['start'].then { |at| "#{at['line']}:#{at['column']}: #{text.lines[at['line'] - 1].strip}" }
+    end
 
     private
 
     def char_range(span)
-      from, to = span.values_at('start', 'end').map { |at| text.lines.take(at['line'] - 1).sum(&:size) + at['column'] - 1 }
+      from, to = span.values_at('start', 'end').map do |at|
+        text.lines.take(at['line'] - 1).sum(&:size) + at['column'] - 1
+      end
       from...to
     end
   end

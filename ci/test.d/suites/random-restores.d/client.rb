@@ -4,14 +4,16 @@ require_relative '../../../lab.d/connection'
 require_relative 'workload'
 
 module RandomRestores
-  # A transaction in the ledger. Its seqno is above `seqno_before` and at most `seqno_after`; the two differ by more than 1
-  # if a backup or a membership change took a seqno at the same time. `id` is [seqno, index], or nil if that is not certain.
+  # A transaction in the ledger. Its seqno is above `seqno_before` and at most `seqno_after`; the two differ by more
+  # than 1 if a backup or a membership change took a seqno at the same time. `id` is [seqno, index], or nil if that is
+  # not certain.
   Entry = Struct.new(:change, :seqno_before, :seqno_after, :started_at, :finished_at, :id, keyword_init: true) do
     def state = change.state
     def id_text = id.last.zero? ? id.first.to_s : id.join('.')
   end
 
-  # The only client of the cluster. Runs one transaction at a time on a random member or proxy, and records it in the ledger.
+  # The only client of the cluster. Runs one transaction at a time on a random member or proxy, and records it in the
+  # ledger.
   class Client
     USER = 'shop'
     PASSWORD = 'shop'
@@ -22,7 +24,9 @@ module RandomRestores
     def initialize(cluster, random)
       @cluster, @random, @workload = cluster, Random.new(random.rand(2**32)), Workload.new(random)
       @ledger, @unacknowledged = [], []
-      @cluster.sql!(0, [*Workload::SCHEMA, "CREATE USER #{USER} IDENTIFIED BY '#{PASSWORD}'", "GRANT ALL ON #{DATABASE}.* TO #{USER}"].join('; '))
+      @cluster.sql!(0,
+                    [*Workload::SCHEMA, "CREATE USER #{USER} IDENTIFIED BY '#{PASSWORD}'",
+                     "GRANT ALL ON #{DATABASE}.* TO #{USER}"].join('; '))
     end
 
     def state = @ledger.last&.state || Workload.initial_state
@@ -31,7 +35,9 @@ module RandomRestores
     # then reads the database to find out whether it was committed. `member` is the preferred server.
     def run_transaction(generator = nil, member: nil)
       change = @workload.next_change(state, generator)
-      connection, seqno_before = Lab.wait('a member to accept the client', 60, pause: 0.1) { (member && connect(@cluster.addresses[member])) || connect }
+      connection, seqno_before = Lab.wait('a member to accept the client', 60, pause: 0.1) do
+        (member && connect(@cluster.addresses[member])) || connect
+      end
       entry = Entry.new(change: change, seqno_before: seqno_before, started_at: Time.now)
       execute(connection, change)
       entry.finished_at, entry.seqno_after = Time.now, last_committed(connection)
@@ -47,9 +53,11 @@ module RandomRestores
 
     private
 
-    # Returns a connection that has seen all earlier transactions, and the last seqno. Returns nil if the server is not ready.
+    # Returns a connection that has seen all earlier transactions, and the last seqno. Returns nil if the server is not
+    # ready.
     def connect(address = @cluster.addresses.sample(random: @random))
-      connection = Lab::Connection.new(@cluster.lab, address, user: USER, password: PASSWORD, timeout: 30 * Lab::TIMEOUT_FACTOR, connect_timeout: 1)
+      connection = Lab::Connection.new(@cluster.lab, address, user: USER, password: PASSWORD,
+                                       timeout: 30 * Lab::TIMEOUT_FACTOR, connect_timeout: 1)
       connection.query('SET SESSION wsrep_sync_wait = 15', "USE #{DATABASE}")
       [connection, last_committed(connection)]
     rescue Lab::Connection::Lost
@@ -58,7 +66,10 @@ module RandomRestores
     end
 
     # The SELECT fails on a member that is not ready, which would report an old seqno.
-    def last_committed(connection) = Integer(connection.query('SELECT 1 FROM journal LIMIT 0', "SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").dig(0, 1))
+    def last_committed(connection)
+      Integer(connection
+                .query('SELECT 1 FROM journal LIMIT 0', "SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").dig(0, 1))
+    end
 
     def execute(connection, change)
       connection.query(*change.statements)
@@ -72,8 +83,11 @@ module RandomRestores
     def transaction_id(entry)
       return unless entry.seqno_after == entry.seqno_before + 1
       return [entry.seqno_after, 0] if entry.change.kind == :commit
+
       previous = @ledger.last
-      [previous.id.first, previous.id.last + 1] if entry.change.kind == :ddl && previous&.id && previous.seqno_after == entry.seqno_before
+      if entry.change.kind == :ddl && previous&.id && previous.seqno_after == entry.seqno_before
+        [previous.id.first, previous.id.last + 1]
+      end
     end
 
     def resolve_unacknowledged(entry, error)
@@ -81,8 +95,13 @@ module RandomRestores
       @cluster.wait_healthy
       found = @cluster.live_state(0)
       return if found == state
+
       differences = entry.state.differences(found)
-      raise Lab::Error, "after #{error.message} for #{entry.change.statements}, the cluster matches neither outcome: #{differences.first(5)}" if differences.any?
+      if differences.any?
+        raise Lab::Error,
+              "after #{error.message} for #{entry.change.statements}, the cluster matches neither outcome: " \
+              "#{differences.first(5)}"
+      end
       entry.finished_at, entry.seqno_after = Time.now, @cluster.last_committed(0)
       @ledger << entry
     end

@@ -11,7 +11,8 @@ module RandomRestores
     # The member with the highest index archives the binlogs.
     ARCHIVER = MEMBERS.last
     EVENTS = %i[restart crash replace_disk switch_over take_backup].freeze
-    PROPERTIES = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share', 'backup.interval' => '1s',
+    PROPERTIES = { 'backup.directory' => '/var/vcap/share/backups', 'backup.mounted_at' => '/var/vcap/share',
+                   'backup.interval' => '1s',
                    'backup.schedule' => '', 'backup.verify_schedule' => '' }.freeze
     REFUSED = 3
 
@@ -28,12 +29,18 @@ module RandomRestores
     def crash(member) = lab.kill(name(member))
     # The member joins by SST, and has none of its earlier binlogs.
     def replace_disk(member) = lab.recreate(name(member), lose_disk: true)
-    def switch_over(member) = Lab.wait('a switchover', 60, pause: 1) { lab.exec(name(member), 'galera-ctl', 'switchover').ok? }
+
+    def switch_over(member)
+      Lab.wait('a switchover', 60, pause: 1) { lab.exec(name(member), 'galera-ctl', 'switchover').ok? }
+    end
+
     def take_backup(member) = check!(backup(member, 'take'))
 
     def wait_healthy
       query = "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_size'; SHOW GLOBAL STATUS LIKE 'wsrep_local_state_comment'"
-      Lab.wait('all members to be Synced', 180, pause: 0.5) { lab.members.all? { |member| lab.sql(member, query).out.match?(/\t#{MEMBERS.size}$.*\tSynced$/m) } }
+      Lab.wait('all members to be Synced', 180, pause: 0.5) do
+        lab.members.all? { |member| lab.sql(member, query).out.match?(/\t#{MEMBERS.size}$.*\tSynced$/m) }
+      end
     end
 
     # Runs `galera-ctl backup`. Retries while an automatic backup or verification is running on the member.
@@ -45,7 +52,10 @@ module RandomRestores
     end
 
     def list_backups = JSON.parse(check!(backup(0, 'list', '--json')).out)
-    def remove_older_backups = list_backups['backups'].drop(1).each { |older| check!(backup(0, 'remove', older['name'])) }
+
+    def remove_older_backups
+      list_backups['backups'].drop(1).each { |older| check!(backup(0, 'remove', older['name'])) }
+    end
 
     # Restores the whole cluster as an operator does, with the command at the end of the plan.
     def restore(member, arguments)
@@ -55,12 +65,18 @@ module RandomRestores
     end
 
     def sql!(member, statements) = check!(lab.sql(name(member), statements)).out
-    def last_committed(member) = Integer(sql!(member, "SET SESSION wsrep_sync_wait = 15; SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").split.last)
+
+    def last_committed(member)
+      Integer(
+        sql!(member, "SET SESSION wsrep_sync_wait = 15; SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").split.last
+      )
+    end
 
     def live_state(member)
       # Waits until the member has applied everything.
       last_committed(member)
-      dump = %W[runuser -u vcap -- mariadb-dump --no-defaults --user=vcap --socket=#{Lab::SOCKET} --skip-lock-tables #{DATABASE}]
+      dump = %W[runuser -u vcap -- mariadb-dump --no-defaults --user=vcap --socket=#{Lab::SOCKET} --skip-lock-tables
+                #{DATABASE}]
       State.from_dump(check!(lab.exec(name(member), *dump)).out)
     end
 

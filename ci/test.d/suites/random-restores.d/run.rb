@@ -26,10 +26,12 @@ module RandomRestores
       @client = Client.new(@cluster, @workload_random)
       run_workload
       targets = Targets.new(@client.ledger, wait_until_archived, @target_random)
-      log("#{targets.entries.size} of #{@client.ledger.size} transactions are in the window; not acknowledged: #{@client.unacknowledged.tally}")
+      log("#{targets.entries.size} of #{@client.ledger.size} transactions are in the window; " \
+          "not acknowledged: #{@client.unacknowledged.tally}")
       check_dumps(targets.pick(@target_count))
       check_cluster_restore(targets.pick(Targets::KINDS.size).sample(random: @target_random))
-      log(@failures.zero? ? "PASSED: #{@target_count} dumps and one restore match the ledger" : "FAILED: #{@failures} checks, with seed #{@seed}")
+      log(@failures.zero? ? "PASSED: #{@target_count} dumps and one restore match " \
+                            'the ledger' : "FAILED: #{@failures} checks, with seed #{@seed}")
       passed = @failures.zero?
     ensure
       save_logs unless passed
@@ -52,7 +54,9 @@ module RandomRestores
       # Binlogs are archived up to a commit.
       TRANSACTIONS_BETWEEN_EVENTS.times { run_transaction }
       @client.run_transaction(:append)
-      Cluster::MEMBERS.each { |member| compare("mysql/#{member} after the workload", @client.state, @cluster.live_state(member)) }
+      Cluster::MEMBERS.each do |member|
+        compare("mysql/#{member} after the workload", @client.state, @cluster.live_state(member))
+      end
     end
 
     def run_during_workload(event, member)
@@ -81,8 +85,11 @@ module RandomRestores
         listing = @cluster.list_backups
         window = listing['recovery_window']
         next unless window && Time.iso8601(window['to']) >= last.started_at.floor
+
         # Several transactions can have the same time.
-        archived = @cluster.backup(0, 'transactions', window['backup'], '--json').out.lines.map { |line| JSON.parse(line)['seqno'] }
+        archived = @cluster.backup(0, 'transactions', window['backup'], '--json').out.lines.map do |line|
+          JSON.parse(line)['seqno']
+        end
         newest_backup = listing['backups'].map { |backup| backup['seqno'] }.max
         listing if [*archived.compact, newest_backup].max > last.seqno_before
       end
@@ -98,7 +105,11 @@ module RandomRestores
           while (target = queue.pop)
             label = "dump #{target.arguments.join(' ')}"
             result = @cluster.backup(member, 'dump', *target.arguments, '--database', DATABASE)
-            result.ok? ? compare(label, target.state, State.from_dump(result.out), result.err) : report_failure(label, [result.err])
+            if result.ok?
+              compare(label, target.state, State.from_dump(result.out), result.err)
+            else
+              report_failure(label, [result.err])
+            end
           end
         end
       end
@@ -107,7 +118,10 @@ module RandomRestores
 
     def check_cluster_restore(target)
       @cluster.restore(Cluster::MEMBERS.sample(random: @target_random), target.arguments)
-      Cluster::MEMBERS.each { |member| compare("mysql/#{member} after restore #{target.arguments.join(' ')}", target.state, @cluster.live_state(member)) }
+      Cluster::MEMBERS.each do |member|
+        compare("mysql/#{member} after restore #{target.arguments.join(' ')}", target.state,
+                @cluster.live_state(member))
+      end
     end
 
     def compare(label, expected, actual, messages = nil)
@@ -124,7 +138,8 @@ module RandomRestores
       FileUtils.rm_rf(LOG_DIR)
       FileUtils.mkdir_p(LOG_DIR)
       lines = (@client&.ledger || []).map do |entry|
-        [entry.started_at.utc.iso8601(3), "#{entry.seqno_before}..#{entry.seqno_after}", entry.id ? entry.id_text : '-', entry.change.statements.join('; ')].join("\t")
+        [entry.started_at.utc.iso8601(3), "#{entry.seqno_before}..#{entry.seqno_after}", entry.id ? entry.id_text : '-',
+         entry.change.statements.join('; ')].join("\t")
       end
       File.write(File.join(LOG_DIR, 'ledger.txt'), lines.join("\n"))
       @lab.vms.each { |vm| FileUtils.cp_r(vm.vcap('sys', 'log'), File.join(LOG_DIR, vm.name.tr('/', '-'))) }

@@ -27,7 +27,9 @@ module RandomRestores
     def differences(actual)
       expected, found = facts, actual.facts
       (expected.keys | found.keys).reject { |key| expected[key] == found[key] }
-                                  .map { |key| "#{key}: expected #{expected[key].inspect}, found #{found[key].inspect}" }
+        .map do |key|
+        "#{key}: expected #{expected[key].inspect}, found #{found[key].inspect}"
+      end
     end
 
     protected

@@ -10,7 +10,8 @@ module RandomRestores
   # Picks random recovery targets inside the window that `galera-ctl backup list --json` reports.
   class Targets
     # The kinds take turns, so that a short run has several of them.
-    KINDS = %i[to_commit before_ddl to_time with_skipped before_commit to_ddl backup_only to_time to_commit before_commit to_time].freeze
+    KINDS = %i[to_commit before_ddl to_time with_skipped before_commit to_ddl backup_only to_time to_commit
+               before_commit to_time].freeze
     OFFSETS = %w[+00:00 +02:00 -08:00 +05:45].freeze
     MAX_ATTEMPTS = 1000
 
@@ -26,9 +27,15 @@ module RandomRestores
 
     # Returns `count` different targets. If there are enough, they include both ends of the window.
     def pick(count)
-      targets = count > KINDS.size ? [Target.new(['--to-end'], @ledger.last.state), at_time(@from), at_time(@to)].compact : []
+      targets =
+        if count > KINDS.size
+          [Target.new(['--to-end'], @ledger.last.state), at_time(@from), at_time(@to)].compact
+        else
+          []
+        end
       KINDS.cycle.first(MAX_ATTEMPTS).each do |kind|
         return targets if targets.size == count
+
         target = send(kind)
         targets << target if target && targets.none? { |other| other.arguments == target.arguments }
       end
@@ -49,6 +56,7 @@ module RandomRestores
     def pick_entry(kind)
       candidates = @entries.select { |entry| entry.id && entry.change.kind == kind }
       return sample(candidates) if @random.rand < 0.7
+
       seqno = sample(@backups)['seqno']
       sample(candidates.min_by(3) { |entry| (entry.seqno_after - seqno).abs })
     end
@@ -58,8 +66,14 @@ module RandomRestores
     def before_commit = before_transaction(pick_entry(:commit))
     def before_ddl = before_transaction(pick_entry(:ddl))
 
-    def to_transaction(entry) = entry && Target.new([*optional_name(backups_before(entry)), '--to-transaction', entry.id_text], entry.state)
-    def before_transaction(entry) = entry && Target.new([*optional_name(backups_before(entry)), '--before-transaction', entry.id_text], state_before(entry))
+    def to_transaction(entry)
+      entry && Target.new([*optional_name(backups_before(entry)), '--to-transaction', entry.id_text], entry.state)
+    end
+
+    def before_transaction(entry)
+      entry &&
+        Target.new([*optional_name(backups_before(entry)), '--before-transaction', entry.id_text], state_before(entry))
+    end
 
     def to_time = at_time(@from + @random.rand(0..(@to - @from).to_i))
 
@@ -67,6 +81,7 @@ module RandomRestores
     def at_time(time)
       started = @ledger.take_while { |entry| entry.started_at < time + 1 }
       return if started.any? && started.last.finished_at >= time + 1
+
       older = @backups.select { |backup| Time.iso8601(backup['finished_at']) <= time }
       Target.new([*optional_name(older), '--to-time', time.getlocal(sample(OFFSETS)).iso8601], state_after(started))
     end
@@ -75,17 +90,23 @@ module RandomRestores
     def backup_only
       backup = sample(@backups)
       started = @ledger.take_while { |entry| entry.seqno_before < backup['seqno'] }
-      Target.new([backup['name']], state_after(started)) unless started.any? && started.last.seqno_after > backup['seqno']
+      unless started.any? && started.last.seqno_after > backup['seqno']
+        Target.new([backup['name']], state_after(started))
+      end
     end
 
     def with_skipped
       last = pick_entry(:commit) or return
-      skipped = @entries.select { |entry| entry.id && entry.change.appended && entry.seqno_after < last.seqno_after }.sample(2, random: @random)
+      skipped = @entries.select { |entry| entry.id && entry.change.appended && entry.seqno_after < last.seqno_after }
+        .sample(2, random: @random)
       return if skipped.empty?
+
       state = last.state.copy
       skipped.each { |entry| state.tables['journal'].rows.delete(entry.change.appended) }
       backup = sample(backups_before(skipped.min_by(&:seqno_before)))
-      Target.new([backup['name'], '--to-transaction', last.id_text, *skipped.flat_map { |entry| ['--skip-transaction', entry.id_text] }], state)
+      Target.new([backup['name'], '--to-transaction', last.id_text,
+                  *skipped.flat_map { |entry| ['--skip-transaction', entry.id_text] }],
+                 state)
     end
   end
 end

@@ -15,8 +15,10 @@ module RandomRestores
     COLUMNS = 'id INT PRIMARY KEY, note VARCHAR(20), amount INT'
     SCHEMA = ["CREATE DATABASE #{DATABASE}", "CREATE SEQUENCE #{DATABASE}.numbers NOCACHE",
               "CREATE TABLE #{DATABASE}.journal (#{COLUMNS})", "CREATE TABLE #{DATABASE}.t0 (#{COLUMNS})"].freeze
-    WEIGHTS = { append: 12, single_statement: 40, transaction: 20, draw: 4, append_drawn: 3, create_table: 3, copy_table: 2, drop_table: 2,
-                rename_table: 2, truncate_table: 1, add_column: 2, drop_column: 2, toggle_index: 2, failing_ddl: 4 }.freeze
+    WEIGHTS = { append: 12, single_statement: 40, transaction: 20, draw: 4, append_drawn: 3, create_table: 3,
+                copy_table: 2, drop_table: 2,
+                rename_table: 2, truncate_table: 1, add_column: 2, drop_column: 2, toggle_index: 2,
+                failing_ddl: 4 }.freeze
 
     def self.empty_table = Table.new(%w[note amount], [], {})
     def self.initial_state = State.new({ 'journal' => empty_table, 't0' => empty_table }, 1)
@@ -47,7 +49,9 @@ module RandomRestores
 
     def insert_row(name, table)
       id = unique_number
-      table.rows[id] = table.columns.to_h { |column| [column, column == 'note' ? "n#{@random.rand(10**6)}" : @random.rand(1000)] }
+      table.rows[id] = table.columns.to_h do |column|
+        [column, column == 'note' ? "n#{@random.rand(10**6)}" : @random.rand(1000)]
+      end
       "INSERT INTO #{name} VALUES (#{[id, *table.rows[id].values].map { |value| "'#{value}'" }.join(', ')})"
     end
 
@@ -55,6 +59,7 @@ module RandomRestores
     def write_rows
       name, table = pick_table
       return insert_row(name, table) if table.rows.empty? || (table.rows.size < MAX_ROWS && @random.rand < 0.55)
+
       ids = table.rows.keys.sample(@random.rand(1..3), random: @random)
       if @random.rand < 0.3
         ids.each { |id| table.rows.delete(id) }
@@ -89,6 +94,7 @@ module RandomRestores
 
     def create_table
       return if table_names.size >= MAX_TABLES
+
       name = "t#{unique_number}"
       @state.tables[name] = Workload.empty_table
       change(:ddl, "CREATE TABLE #{name} (#{COLUMNS})")
@@ -98,13 +104,16 @@ module RandomRestores
     def copy_table
       source, table = pick_table
       return if table_names.size >= MAX_TABLES || table.rows.empty?
+
       name = "t#{unique_number}"
-      @state.tables[name] = Table.new(%w[note amount], [], table.rows.transform_values { |row| row.slice('note', 'amount') })
+      @state.tables[name] =
+        Table.new(%w[note amount], [], table.rows.transform_values { |row| row.slice('note', 'amount') })
       change(:commit, "CREATE TABLE #{name} (#{COLUMNS}) SELECT id, note, amount FROM #{source}")
     end
 
     def drop_table
       return if table_names.size <= 2
+
       name = pick(table_names)
       @state.tables.delete(name)
       change(:ddl, "DROP TABLE #{name}")
@@ -125,6 +134,7 @@ module RandomRestores
     def add_column
       name, table = pick_table
       return if table.columns.size >= MAX_COLUMNS
+
       column, default = "c#{unique_number}", @random.rand(1000)
       table.columns << column
       table.rows.each_value { |row| row[column] = default }
@@ -142,6 +152,7 @@ module RandomRestores
     def toggle_index
       name, table = pick_table
       return change(:ddl, "DROP INDEX #{table.indexes.pop} ON #{name}") if table.indexes.any?
+
       table.indexes << "i#{unique_number}"
       change(:ddl, "CREATE INDEX #{table.indexes.last} ON #{name} (amount)")
     end

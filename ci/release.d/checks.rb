@@ -53,13 +53,15 @@ module Release
               versions: rust.sub('rustc', 'rustc +nightly'),
               needs: { 'cargo-fuzz' => 'command -v cargo-fuzz', 'nightly Rust' => 'cargo +nightly --version' }),
     Check.new(name: 'compile', command: "ci/setup packages; ci/release blobs; ci/release compile #{packages}",
-              versions: "#{compiled.call('10.11')} | tr '\\n' ';'; echo ' MariaDB #{pinned.call('mariadb/mariadb-11.8.')}'"),
+              versions:
+                "#{compiled.call('10.11')} | tr '\\n' ';'; echo ' MariaDB #{pinned.call('mariadb/mariadb-11.8.')}'"),
     Check.new(name: 'packages', command: 'ci/test packages', counts: examples, versions: compiled.call('10.11')),
     *%w[10.11 11.8].map do |series|
       Check.new(name: "compiled-#{series}", counts: examples, versions: compiled.call(series),
                 command: "LAB_SERIES=#{series} LAB_COMPILED=1 ci/test --clusters")
     end,
-    Check.new(name: 'tarball', command: 'ci/release target/qualify/mariadb-galera.tgz', versions: 'bosh --version | head -n 1',
+    Check.new(name: 'tarball', command: 'ci/release target/qualify/mariadb-galera.tgz',
+              versions: 'bosh --version | head -n 1',
               needs: { 'the BOSH CLI' => 'command -v bosh' })
   ].freeze
 end

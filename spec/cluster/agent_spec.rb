@@ -19,11 +19,13 @@ RSpec.describe 'the agent API', type: :cluster do
     schema = api.dig('components', 'schemas', schema['$ref'].split('/').last) if schema['$ref']
     return expect(body).to match(Regexp.new(schema.fetch('pattern', ''))) if kind.start_with?('text/')
     return body.each_line { |line| expect_schema_match(schema, JSON.parse(line)) } if kind == 'application/x-ndjson'
+
     expect_schema_match(schema, JSON.parse(body))
   end
 
   def expect_schema_match(schema, value, at = '$')
     return if value.nil? && schema['nullable']
+
     kinds = { 'object' => Hash, 'array' => Array, 'string' => String, 'integer' => Integer, 'boolean' => [true, false] }
     expect(Array(kinds.fetch(schema['type'])).any? { |k| k === value })
       .to be(true), "#{at}: #{value.inspect} is not of type #{schema['type']}"

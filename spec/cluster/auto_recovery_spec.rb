@@ -449,10 +449,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', 'mysql/1', '--accept-missing', 'mysql/2')
       expect([forced.status, forced.text])
         .to match([
-                    0,
-                    a_string_including('Recovered: mysql/1 was bootstrapped', 'a write was seen on each',
-                                       'Excluded: mysql/2')
-                  ]),
+          0,
+          a_string_including('Recovered: mysql/1 was bootstrapped', 'a write was seen on each',
+                             'Excluded: mysql/2')
+        ]),
             forced.to_s
       wait_healthy
       expect_nothing_lost

@@ -347,9 +347,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lag = %r{behind, in transactions: mysql/2 by \d+}i
     expect([status, codes['mysql/2'], text])
       .to match([
-                  11, 'MemberDown',
-                  a_string_matching(%r{#{lag}.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)
-                ])
+        11, 'MemberDown',
+        a_string_matching(%r{#{lag}.*Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap }i)
+      ])
     expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     record_observations('crashed')
     expect(errand(0).values.map(&:status)).to eq([0])

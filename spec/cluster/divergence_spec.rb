@@ -74,11 +74,11 @@ RSpec.describe 'members with diverged data', type: :cluster do
     plan = ctl(2, 'rejoin')
     expect([plan.status, plan.text])
       .to match([
-                  0,
-                  a_string_matching(
-                    /At stake: \d+ transactions that the cluster lacks.*MiB.*rejoin \\\s+--abandon-data=/m
-                  )
-                ])
+        0,
+        a_string_matching(
+          /At stake: \d+ transactions that the cluster lacks.*MiB.*rejoin \\\s+--abandon-data=/m
+        )
+      ])
     expect(lab.mariadbd(2)).to be_nil
     decision = plan.out[/--abandon-data=\S+/]
     # A position that belongs to another member is refused.

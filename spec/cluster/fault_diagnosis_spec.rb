@@ -172,9 +172,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
       wait('mysql/1 to go down') { !synced?(1) }
       wait_healthy
     end
-    expect_diagnosis('Healthy', 0, warnings: %w[MemberCrashLoop], messages: [
-                       %r{mysql/1: mariadbd crashed \d+ times within the last hour, most recently \d+ s ago with signal: 9}
-                     ])
+    crash_loop = %r{mysql/1: mariadbd crashed \d+ times within the last hour, most recently \d+ s ago with signal: 9}
+    expect_diagnosis('Healthy', 0, warnings: %w[MemberCrashLoop], messages: [crash_loop])
     crashes = metrics(1)[/^mariadb_galera_crashes_total (\d+)/, 1].to_i
     expect(crashes).to be >= 3
   end

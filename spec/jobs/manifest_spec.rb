@@ -169,9 +169,9 @@ RSpec.describe 'templates/', type: :rendering do
     server_cert, scraper = files['galera-agent'].values_at('config/tls/server.pem', 'config/prom_scraper_config.yml')
     server_cert = OpenSSL::X509::Certificate.new(server_cert)
     expect([
-             server_cert.verify(trusted.public_key),
-             OpenSSL::SSL.verify_certificate_identity(server_cert, JSON.parse(scraper)['server_name'])
-           ]).to eq([true, true])
+      server_cert.verify(trusted.public_key),
+      OpenSSL::SSL.verify_certificate_identity(server_cert, JSON.parse(scraper)['server_name'])
+    ]).to eq([true, true])
   end
 
   it 'detects a property that no job declares' do

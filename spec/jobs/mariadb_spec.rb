@@ -76,8 +76,8 @@ RSpec.describe 'job mariadb', type: :rendering do
       [old + new, certificate(9000, '/CN=leaf', by: intermediate) + intermediate] => 1000 }
       .each do |(ca, in_use), expiry|
       expect(member({
-                      'tls' => { 'replication' => { 'ca' => ca, 'certificate' => in_use, 'private_key' => 'K' } }
-                    })['certificate_expiries']).to include('tls.replication.ca' => expiry)
+        'tls' => { 'replication' => { 'ca' => ca, 'certificate' => in_use, 'private_key' => 'K' } }
+      })['certificate_expiries']).to include('tls.replication.ca' => expiry)
       [in_use, certificate(9000, by: new)].permutation do |server, client|
         agents = { 'ca' => ca, 'server_name' => 'x', 'server' => { 'certificate' => server },
                    'client' => { 'certificate' => client } }
@@ -97,9 +97,9 @@ RSpec.describe 'job mariadb', type: :rendering do
     }
     expect(member(tls)['certificate_expiries']).to eq('tls.server.ca' => 5000, 'tls.server.certificate' => 4000)
     agents = links(agent: {
-                     'tls' => { 'ca' => ca_bundle, 'server_name' => 'x',
-                                'server' => { 'certificate' => certificate(3000) } }
-                   })
+      'tls' => { 'ca' => ca_bundle, 'server_name' => 'x',
+                 'server' => { 'certificate' => certificate(3000) } }
+    })
     expect(member(links: agents)['certificate_expiries'])
       .to eq('tls.ca of galera-agent' => 5000, 'tls.server.certificate of galera-agent' => 3000)
     expect(member).not_to have_key('certificate_expiries')
@@ -120,9 +120,9 @@ RSpec.describe 'job mariadb', type: :rendering do
 
   it 'passes special characters in names and passwords through unchanged' do
     users = seed('seeded_databases' => [Rendering::SPECIAL_CHARS], 'seeded_users' => {
-                   Rendering::SPECIAL_CHARS => { 'role' => 'minimal',
-                                                 'password' => "#{Rendering::SPECIAL_CHARS}\nline" }
-                 })
+      Rendering::SPECIAL_CHARS => { 'role' => 'minimal',
+                                    'password' => "#{Rendering::SPECIAL_CHARS}\nline" }
+    })
     expect(users['databases']).to eq([{ 'name' => Rendering::SPECIAL_CHARS }])
     expect(users['users'].first.values_at('name', 'password'))
       .to eq([Rendering::SPECIAL_CHARS, "#{Rendering::SPECIAL_CHARS}\nline"])

@@ -69,11 +69,11 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
 
   define_method(:pem) do |name|
     variables = Lab::Variables.new(File.join(@directory, 'variables.yml'), [
-                                     { 'name' => 'ca', 'type' => 'certificate',
-                                       'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
-                                     { 'name' => name, 'type' => 'certificate',
-                                       'options' => { 'ca' => 'ca', 'common_name' => name } }
-                                   ])
+      { 'name' => 'ca', 'type' => 'certificate',
+        'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
+      { 'name' => name, 'type' => 'certificate',
+        'options' => { 'ca' => 'ca', 'common_name' => name } }
+    ])
     variables.fill("((#{name}))")
   end
 

@@ -202,8 +202,8 @@ RSpec.describe 'properties', type: :rendering do
         .to include('role' => 'reader', 'max_connections' => 3)
       remove = lambda do |*names|
         render('mariadb', 'config/seed.yml', properties: {
-                 'removed_users' => names, 'seeded_users' => { 'app' => { 'role' => 'reader', 'password' => 'x' } }
-               })
+          'removed_users' => names, 'seeded_users' => { 'app' => { 'role' => 'reader', 'password' => 'x' } }
+        })
       end
       expect(JSON.parse(remove.('old', Rendering::SPECIAL_CHARS))['removed_users'])
         .to eq(['old', Rendering::SPECIAL_CHARS])

@@ -186,8 +186,8 @@ RSpec.describe 'ci/release blobs' do
 
     it 'is quiet while each archive has one origin left' do
       server.publish('haproxy 3.0.1-1+deb13u1' => {
-                       'haproxy_3.0.1-1+deb13u1.debian.tar.xz' => 'patches 3.0.1-1+deb13u1'
-                     })
+        'haproxy_3.0.1-1+deb13u1.debian.tar.xz' => 'patches 3.0.1-1+deb13u1'
+      })
       expect(summary).not_to match(/warning/i)
     end
 

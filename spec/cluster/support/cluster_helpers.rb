@@ -434,8 +434,14 @@ module ClusterSpec
 
   # Expects that each member starts exactly once: one bootstraps, and the others join it. The block recovers the cluster
   # and returns the start modes.
+  #
+  # One defect of Galera costs another start: a donor that has received the last view in its own IST ends the IST that
+  # it sends at an earlier view, and the joiner rejects that.
   def expect_one_bootstrap
-    expect(yield).to match_array(['Bootstrap'] + ['Join'] * (lab.members.size - 1))
+    logs = lab.members.map { |i| Lab::LogTail.new(lab.vm(i), Lab::LogTail::SUPERVISOR) }
+    modes = yield
+    short_ists = logs.sum { |it| it.read.scan(/mariadbd\.stopping .*IST didn't contain all write sets/).size }
+    expect(modes).to match_array(['Bootstrap'] + ['Join'] * (lab.members.size - 1 + short_ists))
     expect_nothing_lost
   end
 

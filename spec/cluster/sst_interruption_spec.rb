@@ -340,18 +340,20 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   it 'restarts a donor whose transfer ended while it had no quorum' do
     lab.stop(1)
     _, release = hold_donor_script([0]) { start_sst_to_mysql2 }
-    lab.monit(2, 'unmonitor', 'mariadb')
-    lab.kill(2)
+    # The joiner's supervisor would abort the join, and the recovery would then restart the donor anyway.
+    lab.exec(2, 'pkill', '-STOP', '-x', 'galera-start')
+    lab.isolate(2)
     wait('the donor to lose quorum') { wsrep(0, 'cluster_status') == 'non-Primary' }
     release.call
     wait('the donor script to exit') { scripts(0).empty? }
-    lab.start(1, await: false)
-    start_all([2])
-    wait('the donor to be promoted') do
+    lab.heal
+    wait('the donor to regain quorum') do
       wsrep_status(0, 'local_state', 'ready').values_at('local_state', 'ready') == %w[2 OFF]
     end
     expect(ctl(0, 'diagnose', '--once').text).to include('TransferStuck: the state transfer has ended')
     wait('the donor to be restarted') { log(0).match?(/mariadbd.stopping .*Donor.Desynced although/) }
+  ensure
+    lab.exec(2, 'pkill', '-CONT', '-x', 'galera-start')
   end
 
   # mysql/1 joins but requests its state transfer late. mysql/2 is partitioned and misses a commit of mysql/0.

@@ -224,12 +224,6 @@ fn properties_hold_when_a_survivor_without_quorum_stops_slowly() {
     assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-#[ignore = "run by ci/test --extended"]
-fn properties_hold_with_a_fault_while_a_member_is_cut_off() {
-    assert_eq!(find_property_violations(world_with_cut_off_member(1), OverridableRules::PRODUCTION), [""; 0]);
-}
-
 // Covers: G9, H12, H13
 #[test]
 fn properties_hold_with_errand_and_one_fault() {
@@ -559,6 +553,7 @@ fn exhaustive_properties_hold_with_more_faults() {
         ("3 members, 2 back-to-back faults", SimWorld::healthy(3, 2, 1).with_back_to_back_faults()),
         ("3 members, 2 faults during a join", world_with_joiner()),
         ("3 members, non-primary survivor, 1 more fault", world_with_non_primary_survivor(1)),
+        ("3 members, one cut off, 1 more fault", world_with_cut_off_member(1)),
         ("4 members, 1 fault", SimWorld::healthy(4, 1, 1)),
         ("3 members, manual bootstrap, 1 more fault", manual),
         (

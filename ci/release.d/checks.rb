@@ -26,9 +26,15 @@ module Release
   end
   with_build = 'source ci/setup.d/build.sh; set_up_and_build test; export LAB_TIMEOUT_FACTOR=3'
   # Fixed seeds make the row repeatable. Use ci/chaos to try new ones.
-  chaos_kinds = { 'operations' => '30 --seed 57000', 'transactions' => '20 --seed 101 --transactions',
-                  'stalls' => '15 --seed 1 --stalls', 'stale-node' => '15 --seed 1 --stale-node',
-                  'switchovers' => '10 --seed 50000 --switchovers', 'backups' => '10 --seed 41000 --backups' }
+  CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 1..15, 'stale-node' => 1..15,
+                  'switchovers' => 50_000..50_009, 'backups' => 41_000..41_009 }.freeze
+  # Three labs share the seeds. xargs fails if one of them does.
+  chaos = lambda do |kind, seeds|
+    shares = seeds.each_slice(seeds.size.fdiv(3).ceil).with_index.map do |share, lab|
+      "'#{share.size} --seed #{share.first} --lab chaos#{lab}'"
+    end
+    "printf '%s\\n' #{shares.join(' ')} | xargs -P 3 -L 1 ci/chaos --within 180 #{"--#{kind}" if kind != 'operations'}"
+  end
   packages = 'galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat'
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
 
@@ -43,8 +49,8 @@ module Release
     on_debian.call('random-restores', "#{with_build}; ci/test random-restores --seed 1", { 'targets' => / s  ok / }),
     on_debian.call('drivers', "#{with_build}; ci/test drivers"),
     on_debian.call('applications', "#{with_build}; ci/test applications"),
-    *chaos_kinds.map do |kind, options|
-      on_debian.call("chaos-#{kind}", "#{with_build}; ci/chaos #{options} --within 180", schedules)
+    *CHAOS_SEEDS.map do |kind, seeds|
+      on_debian.call("chaos-#{kind}", "#{with_build}; #{chaos.call(kind, seeds)}", schedules)
     end,
     Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
     Check.new(name: 'mutants', command: 'ci/test mutants', counts: { 'mutants' => /^(\d+) mutants: / }, versions: rust,

@@ -72,6 +72,6 @@ RSpec.describe Release::Qualification do
     commands = Release::CHECKS.map(&:command).join("\n")
     expect(commands[%r{ci/release compile (.*)}, 1].split)
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
-    expect(commands.scan(%r{ci/chaos (\d+)}).sum { |count,| Integer(count) }).to eq(100)
+    expect(commands.scan(/'(\d+) --seed/).sum { |count,| Integer(count) }).to eq(100)
   end
 end

@@ -3,6 +3,7 @@
 require 'fileutils'
 require 'json'
 require 'open3'
+require 'timeout'
 
 module Release
   # One row of the qualification.
@@ -20,13 +21,15 @@ module Release
     # What a suite prints about a part that it has left out, although it exits with 0.
     OMISSION = /^WARNING: .*(not tested|skipped).*|\b[1-9]\d* pending\b/
 
-    def initialize(root, checks, mix_commits: false)
+    # `time_limit` is in seconds, and applies to each check.
+    def initialize(root, checks, mix_commits: false, time_limit: 3 * 3600)
       @root = root
       @checks = checks
       @dir = File.join(root, 'target/qualify')
       @commit = clean_commit
       @results = File.exist?(results_file) ? JSON.parse(File.read(results_file)) : {}
       @mix_commits = mix_commits
+      @time_limit = time_limit
     end
 
     # Runs the named checks, or else all that have not passed.
@@ -87,13 +90,27 @@ module Release
 
       log = File.join(@dir, "#{check.name}-#{Time.now.utc.strftime('%Y%m%dT%H%M%S')}.log")
       warn "#{check.name}: running; the output is in #{log}"
-      # The lab's variables would change what is tested.
-      env = ENV.keys.grep(/\A(LAB|LAB_.*|UPDATE_GOLDEN|GOLDEN)\z/).to_h { |name| [name, nil] }
-      has_passed = system(env, 'bash', '-euo', 'pipefail', '-c', check.command,
-                          chdir: @root, in: File::NULL, %i[out err] => log)
+      has_passed = execute(check.command, log)
       raise Refused, "the commit changed while #{check.name} ran" unless clean_commit == @commit
 
       judge(check, has_passed, File.read(log, encoding: 'UTF-8').scrub)
+    rescue Timeout::Error
+      { 'outcome' => 'failed', 'reason' => "stopped after #{@time_limit} s" }
+    end
+
+    # Returns whether the script succeeded. A timeout or an interruption also ends the processes that it has started.
+    def execute(script, log)
+      # The lab's variables would change what is tested.
+      env = ENV.keys.grep(/\A(LAB|LAB_.*|UPDATE_GOLDEN|GOLDEN)\z/).to_h { |name| [name, nil] }
+      pid = spawn(env, 'bash', '-euo', 'pipefail', '-c', script,
+                  chdir: @root, pgroup: true, in: File::NULL, %i[out err] => log)
+      status = Timeout.timeout(@time_limit) { Process.wait2(pid).last }
+      status.success?
+    ensure
+      if pid && !status
+        Process.kill('TERM', -pid)
+        Process.wait(pid)
+      end
     end
 
     def judge(check, has_passed, output)

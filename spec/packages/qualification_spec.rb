@@ -45,6 +45,11 @@ RSpec.describe Release::Qualification do
     expect(exit_codes).to eq([1, 3, 0])
   end
 
+  it 'stops a check that hangs, and continues with the next' do
+    qualification = qualify([check('hanging', 'sleep 600; true'), check('next')], time_limit: 2)
+    expect(qualification.table).to match(/hanging .* failed: stopped after 2 s .*\n.*next .* passed/)
+  end
+
   it 'resumes with the checks that have not passed' do
     checks = [check('first'), check('second', 'test -e target/fixed; echo 1 examples')]
     qualify(checks)

@@ -9,7 +9,7 @@ module Mutants
   class Build
     TREE = File.join(OUT, 'tree')
     # The packages whose tests run. Each executable also exercises the mutants in the crates that it depends on.
-    PACKAGES = %w[galera protocol operations diagnostics galera-backup].freeze
+    PACKAGES = %w[galera protocol supervisor diagnostics galera-backup].freeze
     CARGO = %w[cargo test --locked --lib --no-run --quiet --message-format json] + PACKAGES.flat_map do |name|
       ['--package', name, '--config', "profile.dev.package.#{name}.opt-level=0", '--config',
        "profile.dev.package.#{name}.debug=false"]

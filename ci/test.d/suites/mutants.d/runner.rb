@@ -7,9 +7,9 @@ module Mutants
   # Runs each mutant against the tests that reach its function, fastest first.
   class Runner
     Test = Struct.new(:crate_dir, :name, :seconds, :reached_functions)
-    # Only deterministic tests of pure code run, which in the backup crate are those of its rules. The `model` crate is
-    # left out: its tests take minutes, and every rule should be covered by a table-driven test case.
-    FILTERS = { 'backup' => %w[rules::] }.freeze
+    # Only deterministic tests of pure code run, which two crates mix with other code. The `model` crate is left out:
+    # its tests take minutes, and every rule should be covered by a table-driven test case.
+    FILTERS = { 'backup' => %w[rules:: binlog::tests], 'supervisor' => %w[deploy_checks::] }.freeze
     ENVIRONMENT = { 'PROPTEST_RNG_SEED' => '1', 'PROPTEST_CASES' => '32', 'PROPTEST_MAX_SHRINK_ITERS' => '0',
                     'PROPTEST_DISABLE_FAILURE_PERSISTENCE' => '1', 'RUST_MIN_STACK' => (64 << 20).to_s,
                     'RUST_BACKTRACE' => '0' }.freeze

@@ -45,7 +45,9 @@ module Release
       check.needs = { 'micromamba' => 'command -v micromamba' }
       check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
     end,
-    on_debian.call('update', 'ci/test update'),
+    on_debian.call('update', 'ci/test update').tap do |check|
+      check.versions = %(#{debian.chomp} | sed "s/$/, from $(cat target/update/from)/")
+    end,
     on_debian.call('random-restores', "#{with_build}; ci/test random-restores --seed 1", { 'targets' => / s  ok / }),
     on_debian.call('drivers', "#{with_build}; ci/test drivers"),
     on_debian.call('applications', "#{with_build}; ci/test applications"),

@@ -25,8 +25,8 @@ module Release
     Check.new(name: name, command: "export LAB_COMPILED=; #{command}", counts: counts, versions: debian)
   end
   with_build = 'source ci/setup.d/build.sh; set_up_and_build test; export LAB_TIMEOUT_FACTOR=3'
-  # Fixed seeds make the row repeatable. Use ci/chaos to try new ones.
-  CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 1..15, 'stale-node' => 1..15,
+  # Fixed seeds make the row repeatable, and these draw every kind of fault. Use ci/chaos to try new ones.
+  CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 6..20, 'stale-node' => 1..15,
                   'switchovers' => 50_000..50_009, 'backups' => 41_000..41_009 }.freeze
   # Three labs share the seeds. xargs fails if one of them does.
   chaos = lambda do |kind, seeds|
@@ -39,8 +39,12 @@ module Release
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
 
   CHECKS = [
+    on_debian.call('demo', 'ci/demo', { 'outages' => /== Outage \d/ }),
     on_debian.call('gate', 'ci/test', tests.merge(examples)),
-    *(1..6).map { |part| on_debian.call("extended-#{part}", "ci/test --extended #{part}/6", tests.merge(examples)) },
+    # The package specs skip an example without the blobs.
+    *(1..6).map do |part|
+      on_debian.call("extended-#{part}", "ci/release blobs; ci/test --extended #{part}/6", tests.merge(examples))
+    end,
     on_debian.call('integrations', 'ci/test integrations').tap do |check|
       check.needs = { 'micromamba' => 'command -v micromamba' }
       check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
@@ -48,12 +52,15 @@ module Release
     on_debian.call('update', 'ci/test update').tap do |check|
       check.versions = %(#{debian.chomp} | sed "s/$/, from $(cat target/update/from)/")
     end,
+    on_debian.call('restores', "#{with_build}; ci/test restores"),
     on_debian.call('random-restores', "#{with_build}; ci/test random-restores --seed 1", { 'targets' => / s  ok / }),
     on_debian.call('drivers', "#{with_build}; ci/test drivers"),
     on_debian.call('applications', "#{with_build}; ci/test applications"),
     *CHAOS_SEEDS.map do |kind, seeds|
-      on_debian.call("chaos-#{kind}", "#{with_build}; #{chaos.call(kind, seeds)}", schedules)
+      on_debian.call("chaos-#{kind}", "#{with_build}; ci/setup s3; #{chaos.call(kind, seeds)}", schedules)
     end,
+    on_debian.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
+                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }),
     Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
     Check.new(name: 'mutants', command: 'ci/test mutants', counts: { 'mutants' => /^(\d+) mutants: / }, versions: rust,
               needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),

@@ -79,7 +79,9 @@ RSpec.describe 'data that another release wrote', type: :cluster do
 
   Dir["#{frozen}/*/backup/repository"].each do |repository|
     version = repository.split('/')[-3]
-    it "is restored with its binary logs if it is the backup of #{version}", :gate do
+    # A backup can be restored only on the series that made it.
+    it "is restored with its binary logs if it is the backup of #{version}", :gate,
+       if: Lab::Series.chosen.name == '10.11' do
       copy = "#{lab.dir}/share/backups/frozen-#{version}"
       FileUtils.cp_r(repository, copy)
       FileUtils.chown_R('vcap', 'vcap', copy)

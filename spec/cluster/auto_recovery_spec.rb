@@ -28,7 +28,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     end
 
     # Covers: K1, K2, K12, K13, K17, K14
-    it 'recovers from stale views: members partitioned one by one, all killed, network healed (seed 000)', :gate do
+    it 'recovers from stale views: members partitioned one by one, all killed, network healed', :gate do
       isolate_and_wait(2)
       write(0, 'while mysql/2 was cut off')
       lab.cut_link(0, 1)

@@ -883,7 +883,7 @@ mod tests {
                 vec![reachable(member_waiting_for_primary(1, 9, 3)), reachable(member_waiting_for_primary(2, 9, 3))],
                 UPDATE,
                 "yes: this member is not in a primary",
-                "all members wait for a primary component (seed 000)",
+                "all members wait for a primary component",
             ),
             (
                 wedged_self,

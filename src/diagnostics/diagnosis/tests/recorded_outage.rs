@@ -12,8 +12,8 @@ use crate::diagnosis::advice::OperatorStep;
 use crate::diagnosis::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use crate::diagnosis::diagnose;
 
-const LOG: &str = include_str!("../fixtures/seed_000_error_log.txt");
-const NETSTAT: &str = include_str!("../fixtures/seed_000_netstat.txt");
+const LOG: &str = include_str!("../fixtures/recorded_outage_error_log.txt");
+const NETSTAT: &str = include_str!("../fixtures/recorded_outage_netstat.txt");
 const COMMAND_LINE: &str = "/var/vcap/packages/mariadb/bin/mysqld --pid-file=/var/vcap/sys/run/mysql/mysql.pid \
     --socket=/var/vcap/sys/run/mysql/mysqld.sock --port=3306 \
     --wsrep_start_position=746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756";

@@ -13,8 +13,8 @@ use crate::rules::bootstrap::plan::{BootstrapPlan, expected_joiners, plan_bootst
 use crate::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, check_bootstrap};
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::cluster_topology::ClusterTopology;
+use crate::types::observation::PeerStatus;
 use crate::types::observation::peer_status::total_position_recovery_progress;
-use crate::types::observation::{PeerStatus, PollResult};
 
 /// Maximum number of attempts in one run.
 pub const MAX_ATTEMPTS: u32 = 3;
@@ -130,8 +130,7 @@ impl Coordinator {
                 let is_needed = |peer: &&PeerStatus| {
                     self.force.as_ref().is_none_or(|force| !force.accepts_loss_of(&peer.member.name))
                 };
-                let starting =
-                    peers.iter().filter(is_needed).find(|peer| peer.poll_result == PollResult::ConnectionRefused)?;
+                let starting = peers.iter().filter(is_needed).find(|peer| peer.may_have_starting_agent())?;
                 Some(format!("the agent of {} is not answering yet", starting.member.name))
             }
             _ => None,

@@ -162,9 +162,17 @@ fn last_failed_attempt_is_followed_by_one_poll_and_no_further_attempt() {
 
 #[test]
 fn errand_waits_briefly_for_an_agent_that_may_be_starting() {
-    let peers = [reachable(down_member(0, 9)), refusing_peer(1), reachable(down_member(2, 9))];
-    let mut run = Run::new(ERRAND, None);
-    assert_eq!([run.poll_at(9, &peers), run.poll_at(10, &peers)], ["Poll", "NoProof"]);
+    let queueing = PeerStatus { galera_port: refusing_peer(1).galera_port, ..unreachable_peer(1) };
+    let rows = [
+        (refusing_peer(1), 9, "Poll"),
+        (queueing.clone(), 9, "Poll"),
+        (queueing, 10, "NoProof"),
+        (unreachable_peer(1), 0, "NoProof"),
+    ];
+    check_all_rows(rows, |(peer, seconds, expected)| {
+        let peers = [reachable(down_member(0, 9)), peer, reachable(down_member(2, 9))];
+        assert_eq!(Run::new(ERRAND, None).poll_at(seconds, &peers), expected);
+    });
 }
 
 #[test]

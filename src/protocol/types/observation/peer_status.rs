@@ -76,6 +76,16 @@ impl PeerStatus {
         matches!((&self.poll_result, self.galera_port), (PollResult::ConnectionRefused, Some(PortProbe::Refused)))
     }
 
+    /// Returns whether the VM is up, and its agent may be about to answer. An agent that starts refuses connections at
+    /// first, and then lets them queue until it has an observation.
+    pub fn may_have_starting_agent(&self) -> bool {
+        match self.poll_result {
+            PollResult::ConnectionRefused => true,
+            PollResult::NoResponse(_) => !self.is_vm_silent(),
+            _ => false,
+        }
+    }
+
     /// Returns whether nothing answers at the member's address, as when its VM is off or has been deleted.
     pub fn is_vm_silent(&self) -> bool {
         let has_port_answered = matches!(self.galera_port, Some(PortProbe::Open | PortProbe::Refused));

@@ -570,6 +570,7 @@ mod tests {
             (alone.clone() + &view("no", "1/2"), false),
             (alone.clone() + &view("yes", "2/2"), false),
             (view("yes", "1/1"), false),
+            (view("yes", "0/2"), false),
             (view("yes", "1/12"), true),
             (view("yes", "12/13"), false),
         ] {
@@ -867,5 +868,30 @@ mod tests {
         assert!(progressed("WSREP: GCache::RingBuffer initial scan... 25.0% (50/200 bytes) complete.\n".into()));
         assert!(progressed(line("9:00:10", 41)));
         assert!(!progressed(line("9:00:10", 40)), "a new timestamp is not progress");
+    }
+
+    #[test]
+    fn synced_server_is_stuck_until_it_accepts_clients() {
+        let (synced, ready) = (
+            "[Note] WSREP: Synchronized with group, ready for connections\n",
+            "[Note] mariadbd: ready for connections.\n",
+        );
+        check_all_rows(
+            [(String::new(), false), (synced.to_owned(), true), (format!("{synced}{ready}"), false)],
+            |(log, expected)| {
+                assert_eq!(is_synced_but_not_accepting_clients(&log), expected, "{log}");
+            },
+        );
+    }
+
+    #[test]
+    fn lines_about_a_state_transfer_are_startup_evidence() {
+        let rows = [
+            ("WSREP_SST: [INFO] Proceeding with SST", true),
+            ("WSREP_SST: [INFO] 'xtrabackup_ist' received from donor: Running IST", true),
+            ("[Note] WSREP: State transfer required:", true),
+            ("[Note] WSREP: Shifting JOINED -> SYNCED", false),
+        ];
+        check_all_rows(rows, |(line, expected)| assert_eq!(is_startup_evidence(line), expected, "{line}"));
     }
 }

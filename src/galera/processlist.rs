@@ -286,6 +286,7 @@ mod tests {
             (copy, 0, "Sending data", true),
             (copy, 9, ISOLATION_WAIT_STATE, true),
             (copy, 1, "Sending data", false),
+            ("", 0, ISOLATION_WAIT_STATE, true),
             ("CREATE TEMPORARY TABLE t (c INT)", 0, "", false),
             ("UPDATE t SET c = 1", 0, "", false),
         ];
@@ -398,6 +399,45 @@ mod tests {
         ];
         check_all_rows(rows, |(before, now, expected, case)| {
             assert_eq!(is_user_session_progressing(&[before], &[now], "vcap"), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn login_of_the_administrator_is_not_a_scheduled_event() {
+        assert!(
+            !ProcesslistSession { host: "localhost".into(), ..session(7, "vcap", "Connect", "", "") }
+                .is_application("vcap")
+        );
+    }
+
+    #[test]
+    fn only_the_state_of_an_applier_is_corrected() {
+        let rows = [
+            (SYSTEM_USER, ISOLATION_WAIT_STATE, METADATA_LOCK_WAIT_STATE),
+            (SYSTEM_USER, "altering table", "altering table"),
+            ("app", ISOLATION_WAIT_STATE, ISOLATION_WAIT_STATE),
+        ];
+        check_all_rows(rows, |(user, state, expected)| {
+            assert_eq!(session(7, user, "Query", state, "").with_corrected_state().state, expected);
+        });
+    }
+
+    #[test]
+    fn clients_are_all_users_but_the_server_and_the_administrator() {
+        let is_client = |user| session(7, user, "Sleep", "", "").is_client("vcap");
+        assert_eq!(["app", "vcap", SYSTEM_USER].map(is_client), [true, false, false]);
+    }
+
+    #[test]
+    fn progress_shows_the_state_only_of_ddl() {
+        let rows = [
+            ("ALTER TABLE t FORCE", "altering table", "is still running: altering table"),
+            ("ALTER TABLE t FORCE", "", "is still running"),
+            ("UPDATE t SET c = 1", "Updating", "is still running"),
+        ];
+        check_all_rows(rows, |(statement, state, expected)| {
+            let description = session(7, "app", "Query", state, statement).describe_progress();
+            assert!(description.ends_with(expected), "{description}");
         });
     }
 }

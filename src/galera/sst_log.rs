@@ -96,6 +96,7 @@ mod tests {
             (vec![donor, tool_failed, cleanup], corrupt, Some((SstRole::Donor, Some(corrupt)))),
             (vec![donor, tool_failed], "[01] Error: xb_stream_write_data() failed", Some((SstRole::Donor, None))),
             (vec![joiner, "[ERROR] xtrabackup_checkpoints missing", joiner], "", Some((SstRole::Joiner, None))),
+            (vec![joiner], "", None),
             (vec![joiner, joiner], "", Some((SstRole::Joiner, None))),
             (vec![joiner, "[ERROR] Move failed", cleanup], "", Some((SstRole::Joiner, Some("Move failed")))),
             (vec![joiner, cleanup, joiner, "[INFO] mariabackup SST completed on joiner"], "", None),
@@ -114,6 +115,8 @@ mod tests {
         let log = "WSREP_SST: [INFO] mariabackup SST started on donor\n\
                    2026/01/02 03:04:05 socat[7865] E connect(7, AF=2 10.0.0.3:4444, 16): Connection timed out\n\
                    WSREP_SST: [ERROR] Error while sending data to joiner node: exit codes: 0 1";
+        let refused = last_sst_failure(&log.replace("timed out", "refused"), |_| String::new());
+        assert_eq!(refused.unwrap().error, None);
         assert!(last_sst_failure(log, |_| String::new()).unwrap().error.unwrap().contains("port 4444"));
     }
 

@@ -415,4 +415,11 @@ mod tests {
             |addresses: &str| WsrepStatus { incoming_addresses: addresses.into(), ..status.clone() }.arbitrator_count();
         assert_eq!(["a:1,b:1", "a:1,,b:1", ""].map(count_arbitrators), [0, 1, 0]);
     }
+
+    #[test]
+    fn weights_are_custom_if_they_exceed_the_number_of_nodes() {
+        let synced = synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 9);
+        let is_custom = |weight| WsrepStatus { cluster_weight: Some(weight), ..synced.clone() }.has_custom_weights();
+        assert_eq!([3, 4].map(is_custom), [false, true]);
+    }
 }

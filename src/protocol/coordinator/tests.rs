@@ -370,3 +370,13 @@ fn completed_join_restarts_the_wait_or_ends_a_run_that_only_awaits_joiners() {
         assert_eq!(run.poll_at(599, &one_busy()), expected);
     }
 }
+
+#[test]
+fn forced_errand_does_not_wait_for_the_agent_of_an_excluded_member() {
+    let force = ForcedBootstrap {
+        node: "mysql/0".into(),
+        accept_missing: vec!["mysql/2".into()],
+        ..ForcedBootstrap::default()
+    };
+    assert_eq!(Run::new(ERRAND, Some(force)).poll(&with_third(all_down(), refusing_peer(2))), "Fence");
+}

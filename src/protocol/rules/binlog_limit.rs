@@ -75,6 +75,8 @@ mod tests {
 
     use super::BinlogPurge::{AwaitArchive, Purge, PurgeUnarchived};
     use super::*;
+    use crate::backup_status::member_status::MemberBackupStatus;
+    use crate::fixtures::primary_of_three;
 
     #[test]
     fn oldest_files_are_purged_unless_the_archive_needs_them() {
@@ -87,6 +89,7 @@ mod tests {
             (0, None, 50, Some(Purge("5".into())), "the active file stays"),
             (3, Some(20), 50, Some(Purge("3".into())), "the archive is current"),
             (3, Some(350), 50, Some(Purge("1".into())), "the newest archived file stays"),
+            (3, Some(400), 50, Some(AwaitArchive), "a file from the same second may not be archived"),
             (3, Some(350), 4, Some(Purge("1".into())), "archived files go first"),
             (3, Some(450), 5, Some(AwaitArchive), "the archive is behind"),
             (3, Some(u64::MAX), 5, Some(AwaitArchive), "nothing has been archived"),
@@ -97,6 +100,23 @@ mod tests {
             let host =
                 HostStatus { total_bytes: Some(100 << 30), free_bytes: Some(free_gib << 30), ..HostStatus::default() };
             assert_eq!(plan_binlog_purge(&files, &host, percent, unarchived), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn everything_is_unarchived_until_an_archiver_reports_otherwise() {
+        let rows = [
+            (BinlogArchiveState::Off, None, None),
+            (BinlogArchiveState::NoBackup, None, Some(u64::MAX)),
+            (BinlogArchiveState::Archiving, Some(5), Some(5 + STATUS_DELAY_SECS)),
+        ];
+        check_all_rows(rows, |(archive_state, archive_age_secs, expected)| {
+            let status = MemberBackupStatus { archive_state, archive_age_secs, ..MemberBackupStatus::default() };
+            let member = primary_of_three(0).with(|o| o.monitoring.host.backup_status = Some(Box::new(status)));
+            assert_eq!(
+                unarchived_secs(&ClusterBackupStatus::from_observations([&member].into_iter()).unwrap()),
+                expected
+            );
         });
     }
 }

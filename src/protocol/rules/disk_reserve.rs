@@ -39,7 +39,7 @@ mod tests {
     #[test]
     fn restart_helps_only_if_temporary_tables_fill_the_disk() {
         check_all_rows(
-            [(12, 3000, false), (500, 2000, false), (1500, 2000, true)],
+            [(40, 3000, false), (500, 2000, false), (1500, 2000, true)],
             |(ibtmp1, free, expected): (u64, u64, _)| {
                 let host = HostStatus {
                     free_bytes: Some(free << 20),
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn releasing_the_reserve_does_not_make_room_for_it() {
-        let rows = [(true, 500, true), (true, 499, false), (false, 2499, false), (false, 3000, true)];
+        let rows = [(true, 500, true), (true, 499, false), (false, 2999, false), (false, 3000, true)];
         check_all_rows(rows, |(is_allocated, free_mib, expected): (_, u64, _)| {
             assert_eq!(has_room_for_reserve(is_allocated, free_mib << 20, 100_000 << 20), expected);
         });

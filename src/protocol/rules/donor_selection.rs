@@ -349,4 +349,22 @@ mod tests {
             assert_eq!(select_donors(joiner_series, &mixed), DonorSelection::Any)
         });
     }
+
+    #[test]
+    fn one_restriction_of_the_donors_does_not_undo_another() {
+        let missing_table = primary_of_three(1).with(|o| o.missing_tables = vec!["ledger/entries".into()]);
+        let suspect = primary_of_three(1).with(|o| {
+            let SupervisorPollResult::Present(supervisor) = &mut o.supervisor else { unreachable!() };
+            supervisor.tables_without_files = vec!["ledger/entries".into()];
+        });
+        let stalled = primary_of_three(0).with(|o| o.write_stall = Some(WriteStall::default()));
+        let rows = [
+            (primary_of_three(0).differing(), missing_table, vec!["mysql/2"]),
+            (stalled, suspect, vec!["mysql/2", "mysql/1"]),
+        ];
+        check_all_rows(rows, |(first, second, expected)| {
+            let selection = select_donors(None, &[first, second, primary_of_three(2)].map(reachable));
+            assert_eq!(selection, DonorSelection::Only(expected.into_iter().map(str::to_owned).collect()));
+        });
+    }
 }

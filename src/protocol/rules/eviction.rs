@@ -93,6 +93,8 @@ mod tests {
         assert_eq!(check_eviction(&crashed, false, &survivors), Ok(gcomm_uuid(1)));
         assert_eq!(check_eviction(&crashed, true, &survivors), Err(EvictionRefused::Arbitrator));
         assert_eq!(check_eviction(&crashed, false, &survivors[..1]), Err(EvictionRefused::Unconfirmed));
+        let [of_four, answered @ ..] = [0, 1, 2].map(|index| view_membership(index, 7, &[0, 1, 2, 3]));
+        assert_eq!(check_eviction(&of_four.view, false, &answered), Err(EvictionRefused::Unconfirmed));
         let [first, second] = [0, 1].map(|index| view_membership(index, 7, &[0, 1]));
         assert_eq!(check_eviction(&first.view, false, &[second]), Err(EvictionRefused::NoMajorityLeft));
     }

@@ -316,4 +316,16 @@ mod tests {
             );
         });
     }
+
+    #[test]
+    fn loss_is_mentioned_without_excluded_members_only_if_the_operator_must_choose() {
+        let advice = ForcedBootstrapAdvice::Force {
+            force: ForcedBootstrap::default(),
+            excluded: Vec::new(),
+            notes: Vec::new(),
+            in_maintenance: false,
+            is_arbitrary_choice: false,
+        };
+        assert_eq!([true, false].map(|needs_choice| advice.describe(needs_choice).contains("loses")), [true, false]);
+    }
 }

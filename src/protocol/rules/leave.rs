@@ -666,11 +666,13 @@ mod tests {
                 supervisor.child = Some(SupervisedServerStatus { joiner_stall: has_donor.then_some(stall), ..child });
             })
         };
+        let crashed = down_member(0, 9).with_saved_view(saved_view(0, 7, &[0, 1]));
         let donor = |seq, view: &[u32]| reachable(primary_member(1, 9, view).with_saved_view(saved_view(1, seq, view)));
         let rows = [
             (joiner(&[0, 1], true), donor(7, &[0, 1]), "yes: this member is still joining", "receives an SST"),
             (joiner(&[0, 1], false), donor(7, &[0, 1]), "no: mysql/1 would lose quorum", "waits for a donor"),
             (joiner(&[0, 1, 2], false), donor(7, &[0, 1, 2]), "yes: this member is still joining", "two remain"),
+            (crashed, donor(7, &[0, 1]), "yes: this member is not in a primary", "has crashed"),
             (joiner(&[0, 1], false), donor(8, &[1]), "yes: this member is not in a primary", "is out of the view"),
             (joiner(&[0, 1], false).in_maintenance(), donor(7, &[0, 1]), "yes: maintenance", "maintenance mode"),
         ];
@@ -1023,6 +1025,12 @@ mod tests {
                 true,
                 "an empty member needs no reachable peer",
             ),
+            (
+                primary_of_three(0).in_maintenance(),
+                vec![unreachable_peer(1), unreachable_peer(2)],
+                false,
+                "maintenance mode",
+            ),
             (down_member(0, 9), split, false, "split brain: the surviving side is unknown"),
         ];
         check_all_rows(rows, |(own, others, allowed, case)| {
@@ -1171,6 +1179,17 @@ mod tests {
         ];
         check_all_rows(rows, |(log, other, expected, case)| {
             assert_eq!(should_isolate_before_stop(log, || vec![other]), expected, "{case}")
+        });
+    }
+
+    #[test]
+    fn failed_peer_in_maintenance_mode_is_excused_once_it_is_out_of_the_view() {
+        let rows = [(&[0, 2][..], 1, "yes"), (&[0, 1, 2], 1, "no"), (&[0, 2], 2, "no")];
+        check_all_rows(rows, |(view, named, expected)| {
+            let record = maintenance_on_record(member_maintenance_scope(named), 1);
+            let own = primary_member(0, 9, view).with_maintenance_records(&[record]);
+            let verdict = leave_verdict(&own, &[unreachable_peer(1), reachable(primary_member(2, 9, view))], UPDATE);
+            assert!(verdict.starts_with(expected), "{view:?}: {verdict}");
         });
     }
 }

@@ -125,4 +125,13 @@ mod tests {
             );
         });
     }
+
+    #[test]
+    fn joiner_below_the_newest_epoch_does_not_lack_commits() {
+        use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+        check_all_rows([(WsrepLocalState::Synced, true), (WsrepLocalState::Joining, false)], |(state, expected)| {
+            let member = primary_member(0, 49, &[0, 1]).with_wsrep_state(WsrepClusterStatus::Primary, state);
+            assert_eq!(lacks_commits_of(&member, &epoch_history(&[(1, 0), (2, 50)])), expected);
+        });
+    }
 }

@@ -449,4 +449,11 @@ mod tests {
             assert_eq!(actual, PcRecoveryDecision::Blocked(expected), "{seq}");
         });
     }
+
+    #[test]
+    fn half_of_the_members_having_an_epoch_history_is_not_enough() {
+        let own = down_member_in_cluster(2, 0, 9).with_saved_view(saved_view(0, 8, &[0]));
+        let emptied = reachable(empty_member(1).with_configured_cluster_size(2));
+        assert_eq!(decide(&cluster_of_size(2), &own, &[emptied]), PcRecoveryBlocked::NoMajority(1, 2).to_string());
+    }
 }

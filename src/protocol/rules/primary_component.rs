@@ -260,4 +260,38 @@ mod tests {
             epoch_history(&[(1, 0), (2, 5)])
         );
     }
+
+    #[test]
+    fn outdated_address_list_does_not_turn_an_arbitrator_into_a_member() {
+        let listing = |n, addresses: &str| primary_of_three(n).with_wsrep(|w| w.incoming_addresses = addresses.into());
+        let component = build_primary_component(vec![&listing(0, "a:3306,b:3306,"), &listing(1, "a:3306,b:3306")]);
+        assert_eq!((component.data_member_count, component.arbitrator_count), (2, 1));
+    }
+
+    #[test]
+    fn members_are_forked_only_if_both_view_and_history_differ() {
+        let (first, later) = (&[(1, 0)][..], &[(1, 0), (2, 5)][..]);
+        check_all_rows([(3, later, false), (4, first, false), (4, later, true)], |(view, epochs, expected)| {
+            let second = primary_of_three(1).with_member_state(state_with_epochs(epochs));
+            let second = second.with_wsrep(|w| w.cluster_conf_id = Some(view));
+            let component = build_primary_component(vec![&primary_of_three(0), &second]);
+            assert_eq!(!component.forked_members.is_empty(), expected, "{view} {epochs:?}");
+        });
+    }
+
+    #[test]
+    fn failed_write_sets_are_known_only_if_every_member_can_show_them() {
+        let member = |n| primary_member(n, 9, &[0, 1]);
+        let rows = [
+            (Some(member(1).with(|o| o.disk.failed_seqnos = vec![7])), Some([7].into()), "both report"),
+            (None, None, "an agent is unreachable"),
+            (Some(member(1).with(|o| o.disk.read_error = Some("I/O error".into()))), None, "a disk is unreadable"),
+            (Some(member(1).with(|o| o.monitoring.host.needs_reserve = true)), None, "a disk is full"),
+        ];
+        check_all_rows(rows, |(second, expected, case)| {
+            let first = member(0);
+            let component = build_primary_component([&first].into_iter().chain(&second).collect());
+            assert_eq!(component.failed_seqnos, expected, "{case}");
+        });
+    }
 }

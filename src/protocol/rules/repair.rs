@@ -76,6 +76,8 @@ mod tests {
             (reachable(synced()), "mysql/0", "it is the member on this VM, whose data the repair replaces"),
             (unreachable_peer(1), "mysql/1", "its agent is not reachable"),
             (reachable(down_member(1, 9)), "mysql/1", "it is not Synced in the primary component"),
+            (reachable(donor_without_transfer(1, 9, &[0, 1])), "mysql/1", "it is not Synced in the primary component"),
+            (reachable(synced().with_mariadb_11_8()), "mysql/1", "it runs a newer MariaDB series"),
             (reachable(without_accounts(synced())), "mysql/1", "it has lost its accounts"),
         ];
         check_all_rows(rows, |(peer, source, expected)| {

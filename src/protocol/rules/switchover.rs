@@ -219,9 +219,11 @@ mod tests {
     #[test]
     fn writer_waits_for_the_most_advanced_healthy_candidate() {
         let at = |index, seqno| primary_member(index, seqno, &[0, 1, 2]);
+        let donor = at(2, 8).with_wsrep(|w| w.local_state = galera::wsrep::WsrepLocalState::Donor);
         for (candidates, expected) in [
             ([reachable(at(1, 7)), reachable(at(2, 8))], Some((2, 8))),
             ([reachable(at(1, 7)), reachable(at(2, 10).with(|o| o.out_of_rotation = true))], Some((1, 7))),
+            ([reachable(at(1, 7)), reachable(donor)], Some((2, 8))),
             ([unreachable_peer(1), unreachable_peer(2)], None),
         ] {
             assert_eq!(most_advanced_successor(&candidates).map(|(member, seqno)| (member.index, seqno)), expected);

@@ -447,6 +447,7 @@ fn cluster_facts_survive_abandon_and_rebuild() {
     });
     let mut all = MemberState(history_fields.clone().with(|s| {
         s.last_view.last_to_leave_position = Some(position_at(9));
+        s.data.identity = Some(DatadirIdentity { data_file_id: 1, state_dir_id: 2 });
         s.peers.is_sole_member = true;
     }));
     assert_eq!(

@@ -61,3 +61,25 @@ impl WriteRate {
         gcache_bytes.saturating_mul(self.window_secs).checked_div(self.bytes)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+
+    #[test]
+    fn short_ist_window_is_reported_once_the_rate_is_reliable() {
+        let rows = [
+            (100, 60, Some(600), "a minute of measurements"),
+            (100, 180, None, "the gcache just lasts"),
+            (1000, 59, None, "perhaps the member's own IST"),
+            (2000, 10, Some(5), "the writes have already overrun the gcache"),
+        ];
+        check_all_rows(rows, |(bytes, window_secs, expected, case)| {
+            let write_rate = Some(WriteRate { bytes, window_secs });
+            let capacity = Capacity { gcache_bytes: Some(1000), write_rate, ..Capacity::default() };
+            assert_eq!(capacity.ist_window_shorter_than(TARGET_IST_WINDOW), expected, "{case}");
+        });
+    }
+}

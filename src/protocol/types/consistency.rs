@@ -108,3 +108,18 @@ impl Difference {
         is_compared && !self.majority().is_some_and(contains)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::primary_of_three;
+
+    #[test]
+    fn shortened_list_keeps_every_grouping_of_members() {
+        let of_member = |n| primary_of_three(n).differing().consistency.differences;
+        let differences = [vec![of_member(0); 8].concat(), of_member(1)].concat();
+        let status = ConsistencyRecord { differences, ..ConsistencyRecord::default() }.to_status();
+        assert_eq!(status.differences, [vec![of_member(0); 5].concat(), of_member(1)].concat());
+        assert_eq!(status.omitted_differences, 3);
+    }
+}

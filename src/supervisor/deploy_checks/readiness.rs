@@ -361,6 +361,7 @@ mod tests {
             })
         };
         let left_second = left().with(|o| o.member_state.record_peer_departure("mysql/2", false));
+        let once_left_last = left().with(|o| o.member_state.last_view.last_to_leave_position = Some(position_at(5)));
         let crashed = left().with(|o| o.member_state.last_view.left_gracefully = false);
         let serving = reachable(primary_member(1, 9, &[1, 2]));
         let rows = [
@@ -370,6 +371,7 @@ mod tests {
             (left(), unreachable_peer(2), vec![], "Fail(PeersUnreachable", "a network fault during a deploy"),
             (left_second, unreachable_peer(2), vec![], "ColdStart", "the peer was stopped first"),
             (left().safe_to_bootstrap(), unreachable_peer(2), vec![], "ColdStart", "this member left last"),
+            (once_left_last, unreachable_peer(2), vec![], "Fail(PeersUnreachable", "it left last at an earlier stop"),
             (crashed, unreachable_peer(2), vec![], "ColdStart", "bosh cck recreates one VM at a time"),
         ];
         check_all_rows(rows, |(own, second_peer, moved, expected, case)| {

@@ -180,4 +180,32 @@ mod tests {
             );
         });
     }
+
+    #[test]
+    fn member_that_may_become_primary_is_never_a_bystander() {
+        let supervised = || running(2, 4).with(|o| o.member_state.mark_pid_recorded(Some(9)));
+        let unexplained = || running(2, 4).without_supervisor();
+        let promoted = down_member(2, 4).with_saved_view(saved_view(2, 7, &[2])).with(|o| {
+            o.member_state.origin.unrecorded_bootstrap_view = o.disk.saved_view.content().map(|view| view.id());
+        });
+        let rows = [
+            (supervised(), true, "it is starting"),
+            (supervised().with_phase(SupervisorPhase::Stopping), false, "it is stopping"),
+            (unexplained(), true, "it was started manually"),
+            (unexplained().with(|o| o.process.as_mut().unwrap().is_offline_run = true), false, "a position recovery"),
+            (promoted, true, "it was promoted manually"),
+        ];
+        check_all_rows(rows, |(member, expected, case)| assert_eq!(may_become_primary(&member), expected, "{case}"));
+    }
+
+    #[test]
+    fn excluded_member_is_left_behind_if_it_has_extra_commits() {
+        let first = epoch_history(&[(1, 0)]);
+        let mut forced = first.next_epoch(Uuid::from_u128(2), STATE_UUID, 5, "mysql/0");
+        forced.excluded = vec!["mysql/2".to_owned().into()];
+        let history = first.with_epoch(forced);
+        check_all_rows([(2, 9, true), (2, 5, false), (1, 9, false)], |(index, seqno, expected)| {
+            assert_eq!(is_left_behind(&down_member(index, seqno), &history), expected, "{index} {seqno}");
+        });
+    }
 }

@@ -271,6 +271,15 @@ mod tests {
                 "primary, out",
                 "the component includes an unknown member",
             ),
+            (
+                vec![
+                    reachable(three(0)),
+                    reachable(three(1)),
+                    reachable(three(2).with_wsrep(|w| w.cluster_conf_id = Some(4))),
+                ],
+                "healthy",
+                "an ordinary view change",
+            ),
             (vec![reachable(three(0)), reachable(three(1)), reachable(three(2))], "healthy", "all members are Synced"),
             (
                 vec![reachable(pair(0)), reachable(pair(1)), reachable(down_member(2, 9))],
@@ -413,5 +422,25 @@ mod tests {
             let plan = plan_bootstrap(&cluster_of_size(3), &peers);
             assert_eq!(matches!(plan, BootstrapPlan::Wait(BootstrapWaitReason::MembersBusy(_))), waits, "{plan:?}");
         });
+    }
+
+    #[test]
+    fn bootstrap_does_not_wait_for_a_merge_that_needs_a_stopped_member() {
+        let survivor = |n| {
+            let member = non_primary_member(n, 9, 2).with_saved_view(saved_view(n, 6, &[0, 1, 2]));
+            member.with_phase(SupervisorPhase::Serving).with_view_age(1)
+        };
+        let stopped =
+            down_member(0, 9).with(|o| o.member_state.last_view.view = saved_view(0, 6, &[0, 1, 2]).content().cloned());
+        let plan = plan_bootstrap(&cluster_of_size(3), &[stopped, survivor(1), survivor(2)].map(reachable));
+        assert_eq!(label(plan), "bootstrap mysql/1");
+    }
+
+    #[test]
+    fn bootstrap_does_not_wait_for_a_busy_bystander() {
+        let in_view = |n| down_member(n, 9).with_saved_view(saved_view(n, 7, &[0, 1])).caught_up_with_view().fenced();
+        let stopping = down_member(2, 4).with_phase(SupervisorPhase::Stopping);
+        let plan = plan_bootstrap(&cluster_of_size(3), &[in_view(0), in_view(1), stopping].map(reachable));
+        assert_eq!(label(plan), "bootstrap mysql/0");
     }
 }

@@ -13,7 +13,7 @@ use crate::fixtures::*;
 use crate::state::{KnownMember, MemberState, MemberStateFields};
 use crate::types::datadir::FileState;
 use crate::types::observation::{
-    Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult,
+    Observation, PeerPortProbes, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult,
 };
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
@@ -1495,5 +1495,25 @@ fn last_view_proves_nothing_about_members_outside_it() {
             expected,
             "{case}"
         );
+    });
+}
+
+#[test]
+fn member_whose_galera_traffic_is_blocked_loses_a_position_tie() {
+    use PortProbe::{NoResponse, Open};
+    let rows = [(Open, NoResponse, "mysql/1"), (Open, Open, "mysql/0"), (NoResponse, NoResponse, "mysql/0")];
+    check_all_rows(rows, |(agent, galera, expected)| {
+        let probes = PeerPortProbes { name: "mysql/2".into(), agent, galera };
+        let first = down_member(0, 9).with(|o| o.monitoring.peer_ports = vec![probes]);
+        let proof = prove_unfenced(&[first, down_member(1, 9), down_member(2, 9)].map(reachable)).unwrap();
+        assert_eq!(proof.member(), expected);
+    });
+}
+
+#[test]
+fn server_that_turns_away_the_agent_may_be_serving() {
+    check_all_rows([SqlProbe::TooManyConnections, SqlProbe::AccessDenied], |sql| {
+        let peers = [down_member(0, 9), down_member(1, 9), running(2, 9).with(|o| o.sql = sql)].map(reachable);
+        assert_eq!(summarize(&prove_unfenced(&peers)), "MayBeAlive");
     });
 }

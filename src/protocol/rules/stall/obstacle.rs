@@ -85,7 +85,7 @@ mod tests {
         let client = |state, statement| session(7, "app", state, statement);
         let (locked, dump) = (METADATA_LOCK_WAIT_STATE, || client("Sending data", "SELECT"));
         type Change = fn(&mut ReplicationActivity);
-        let rows: [(_, Change, _, _); 15] = [
+        let rows: [(_, Change, _, _); 17] = [
             (vec![applier(""), dump()], |a| (a.working, a.is_behind) = (vec![7], true), Some("unknown"), "a report"),
             (
                 vec![applier(locked), client("Rollback", "")],
@@ -108,6 +108,13 @@ mod tests {
             ),
             (vec![client(locked, "INSERT")], |a| a.is_writer = true, None, "an ordinary table lock"),
             (vec![client(locked, "ALTER")], |a| a.is_ddl_in_progress = true, Some("lock"), "DDL behind a lock"),
+            (vec![client("altering table", "ALTER")], |a| a.is_ddl_in_progress = true, None, "no write waits for DDL"),
+            (
+                vec![client("Waiting for TOI DDL", "INSERT")],
+                |a| a.is_ddl_in_progress = true,
+                Some("unknown"),
+                "one does",
+            ),
             (vec![client(locked, "ALTER")], |_| (), None, "DDL outside the total order"),
             (
                 vec![client("Waiting for backup lock", "INSERT")],

@@ -93,7 +93,7 @@ mod tests {
 
     use super::EvidentObstacle::{Found, InProcessList, Nothing};
     use super::*;
-    use crate::fixtures::primary_member;
+    use crate::fixtures::{non_primary_member, primary_member, reachable, unreachable_peer};
 
     #[test]
     fn progress_is_measured_against_the_last_reading() {
@@ -124,5 +124,28 @@ mod tests {
             let progress = meter.on_reading(&reading);
             assert_eq!((progress.has_committed, progress.obstacle), (has_committed, obstacle), "{case}");
         });
+    }
+
+    #[test]
+    fn server_is_behind_if_it_has_a_queue_or_a_peer_in_its_view_is_ahead() {
+        let at = |index, seqno| primary_member(index, seqno, &[0, 1, 2]);
+        let rows = [
+            (at(0, 9), at(1, 9), false, "idle"),
+            (at(0, 9).with_wsrep(|w| w.local_recv_queue = 1), at(1, 9), true, "a standby has a queue"),
+            (at(0, 9), at(1, 10), true, "the writer's commit is stuck"),
+            (at(0, 9), at(1, 8), false, "the peer lags"),
+            (at(0, 9), primary_member(1, 10, &[1, 2]), false, "the peer is in another view"),
+            (non_primary_member(0, 9, 1), at(1, 10), false, "the server has lost quorum"),
+        ];
+        check_all_rows(rows, |(own, peer, expected, case)| {
+            assert_eq!(is_behind(&own.wsrep.unwrap(), &[reachable(peer)]), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn only_primary_peers_show_the_progress_of_the_cluster() {
+        let peers =
+            [reachable(primary_member(1, 9, &[0, 1])), reachable(non_primary_member(2, 12, 1)), unreachable_peer(3)];
+        assert_eq!(highest_peer_seqno(&peers), Some(9));
     }
 }

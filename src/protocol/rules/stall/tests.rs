@@ -1,6 +1,7 @@
 use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
+use super::dropouts::DropoutCounter;
 use super::tracker::{StallCommand, StallSample, StallTracker};
 use super::*;
 use crate::fixtures::*;
@@ -29,6 +30,7 @@ fn member_leaves_only_if_the_others_can_continue() {
         |view: &[u32]| view.iter().filter(|n| **n != 0).map(|n| reachable(primary_member(*n, 9, view))).collect();
     let beside_arbitrator = synced(1).with_wsrep(|w| w.incoming_addresses = "a:3306,b:3306,".into());
     let weighted = [1, 2].map(|n| reachable(synced(n).with_wsrep(|w| w.cluster_weight = Some(102)))).to_vec();
+    let failing_disk = synced(2).with(|o| o.monitoring.host.datadir_write_error = Some("I/O error".into()));
     let joining = synced(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining);
     let rows = [
         (with(synced(2)), false, Ok(()), "two healthy members"),
@@ -37,6 +39,8 @@ fn member_leaves_only_if_the_others_can_continue() {
         (with(stalled(synced(2), StallCause::Unknown, Removal::Pending)), false, Err(PeersUnhealthy), "two stall"),
         (with(synced(2).with_wsrep(|w| w.is_self_isolated = true)), false, Err(PeersUnhealthy), "one has just left"),
         (with(synced(2).with_phase(SupervisorPhase::Stopping)), false, Err(PeersUnhealthy), "one is stopping"),
+        (with(synced(2).with_wsrep(|w| w.cluster_conf_id = Some(9))), false, Err(PeersUnhealthy), "a view change"),
+        (with(failing_disk), false, Err(PeersUnhealthy), "one cannot write to its disk"),
         (with(joining), false, Err(PeersUnhealthy), "one is joining"),
         (vec![reachable(synced(1)), unreachable_peer(2)], false, Err(PeersUnhealthy), "one may have crashed"),
         (in_view(&[0, 1]), false, Err(Quorum), "two members"),
@@ -186,7 +190,7 @@ fn timeout_runs_from_the_last_progress() {
     fn overdue() -> StallSample {
         StallSample { has_committed: true, overdue_handover: Some(Unreached), ..StallSample::default() }
     }
-    let rows: [(SampleAt, _, _, _); 11] = [
+    let rows: [(SampleAt, _, _, _); 12] = [
         (|_| overdue(), TIMEOUT, Some(0), "an overdue handover"),
         (|_| overdue(), None, None, "an overdue handover, turned off"),
         (|at| StallSample { is_ddl_in_progress: at < 99, ..overdue() }, TIMEOUT, Some(99), "a handover behind DDL"),
@@ -197,6 +201,7 @@ fn timeout_runs_from_the_last_progress() {
         (|at| blocked_by(if at <= 100 { LongStatement(String::new()) } else { Unknown }), TIMEOUT, Some(115), "hangs"),
         (|_| blocked_by(DiskFault(String::new())), TIMEOUT, Some(0), "the disk has hung since the last commit"),
         (|_| StallSample { has_committed: true, ..blocked_by(DiskFull) }, TIMEOUT, Some(5), "uses its reserve"),
+        (|at| blocked_by(if at < 4 { DiskFull } else { RowLock }), TIMEOUT, Some(19), "it committed until then"),
         (desynced, TIMEOUT, None, "a backup or an SST on a standby"),
     ];
     check_all_rows(rows, |(sample, timeout, expected, case)| {
@@ -230,11 +235,14 @@ fn remove(tracker: &mut StallTracker, at: u64) {
 
 #[test]
 fn removed_member_returns_once_it_can_apply_and_is_closed() {
+    let with_queue =
+        StallSample { wsrep: isolated(None).wsrep.map(|w| WsrepStatus { local_recv_queue: 5, ..w }), ..isolated(None) };
     let full_of_temporary_tables =
         StallSample { would_restart_make_room: true, ..isolated(Some(StallCause::DiskFull)) };
     let rows = [
         (isolated(None), Some((10, StallCommand::Rejoin))),
         (StallSample { is_writer: true, ..isolated(None) }, Some((60, StallCommand::RestartServer))),
+        (with_queue, Some((60, StallCommand::RestartServer))),
         (isolated(Some(StallCause::Unknown)), Some((60, StallCommand::RestartServer))),
         (StallSample { in_maintenance: true, ..isolated(Some(StallCause::Unknown)) }, None),
         (isolated(Some(StallCause::LongStatement(String::new()))), None),
@@ -294,6 +302,7 @@ fn member_stays_out_when_it_drops_out_for_the_third_time() {
         let found = first_command(&mut tracker, 0, |at| StallSample { in_maintenance, ..flapping(at, period, views) });
         assert_eq!(found, expected.map(|at| (at, StallCommand::StayOut)), "{case}");
         if let Some(at) = expected {
+            assert!(tracker.stall(Duration::from_secs(at)).unwrap().is_removed());
             assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((60, StallCommand::Rejoin)));
             assert_eq!(first_command(&mut tracker, at + 60, |_| flapping(7, 14, 2)), None, "the link is still down");
         }
@@ -326,4 +335,82 @@ fn refusal_is_withdrawn_before_the_member_leaves() {
     first_command(&mut tracker, 0, |_| blocked_by(StallCause::RowLock));
     let results = [Err(RemovalRefused::PeersUnhealthy), Ok(()), Ok(())];
     assert_eq!(results.map(|result| tracker.on_removal_checked(result, Duration::from_secs(15))), [false, false, true]);
+}
+
+#[test]
+fn member_is_stalled_only_if_clients_can_come_to_wait_for_it() {
+    use WsrepClusterStatus::{NonPrimary, Primary};
+    use WsrepLocalState::{Donor, Synced};
+    let in_state = |status, state, cause| StallSample {
+        wsrep: synced(0).with_wsrep_state(status, state).wsrep,
+        ..blocked_by(cause)
+    };
+    let donor = || in_state(Primary, Donor, StallCause::Unknown);
+    let throttling_donor = donor().wsrep.map(|w| WsrepStatus { flow_control_requested: true, ..w });
+    let rows = [
+        (StallSample { is_writer: true, ..donor() }, true, "the writer is a donor"),
+        (in_state(Primary, Donor, StallCause::DiskFull), true, "a donor's disk is full"),
+        (StallSample { wsrep: throttling_donor, ..donor() }, true, "a donor has requested flow control"),
+        (in_state(NonPrimary, Synced, StallCause::Unknown), false, "it has lost quorum"),
+    ];
+    check_all_rows(rows, |(sample, expected, case)| {
+        assert_eq!(first_command(&mut StallTracker::new(TIMEOUT), 0, |_| sample.clone()).is_some(), expected, "{case}");
+    });
+}
+
+#[test]
+fn stall_is_published_once_it_is_more_than_a_pause() {
+    use StallCause::*;
+    type SampleAt = fn(u64) -> StallSample;
+    let long_until_10: SampleAt = |at| blocked_by(if at <= 10 { LongStatement(String::new()) } else { Unknown });
+    let rows: [(SampleAt, _, _); 8] = [
+        (|_| blocked_by(RowLock), 4, None),
+        (|_| blocked_by(RowLock), 5, Some(("row_lock", 5))),
+        (|_| blocked_by(DiskFull), 0, Some(("disk_full", 0))),
+        (|_| isolated(Some(Unknown)), 0, Some(("unknown", 0))),
+        (long_until_10, 4, None),
+        (long_until_10, 5, Some(("long_statement", 5))),
+        (long_until_10, 14, Some(("long_statement", 14))),
+        (long_until_10, 15, Some(("unknown", 5))),
+    ];
+    check_all_rows(rows, |(sample, last, expected)| {
+        let (mut tracker, time) = (StallTracker::new(TIMEOUT), |at| Duration::from_secs(100 + at));
+        for at in 0..=last {
+            tracker.on_sample(&sample(at), time(at));
+        }
+        assert_eq!(tracker.stall(time(last)).map(|stall| (stall.cause.code(), stall.stalled_secs)), expected);
+        tracker.on_server_down(time(last));
+        assert_eq!(tracker.stall(time(last)), None);
+    });
+}
+
+#[test]
+fn removal_neither_counts_as_a_dropout_nor_makes_earlier_ones_expire() {
+    let inside = |view| synced(0).with_wsrep(|w| w.cluster_conf_id = Some(view)).wsrep;
+    let (out, removed) = (|| non_primary_member(0, 8, 1).wsrep, || isolated(None).wsrep);
+    let dropouts = [(0, inside(3)), (1, out()), (2, inside(5)), (3, out()), (4, inside(7))];
+    let rows = [
+        (vec![(0, inside(3)), (1, removed()), (2, inside(5)), (3, removed()), (4, inside(7))], false),
+        ([&dropouts[..], &[(5, removed()), (600, inside(9))]].concat(), true),
+        ([&dropouts[..], &[(600, inside(7))]].concat(), false),
+    ];
+    check_all_rows(rows, |(samples, stays_out)| {
+        let mut counter = DropoutCounter::default();
+        for (at, wsrep) in samples {
+            counter.on_sample(&wsrep.unwrap(), Duration::from_secs(at));
+        }
+        assert_eq!(counter.on_sample(&out().unwrap(), Duration::from_secs(601)), stays_out);
+    });
+}
+
+#[test]
+fn removed_member_is_unreachable_if_no_peer_can_connect() {
+    use PortProbe::{NoResponse, Open};
+    let probing = |n, probe| reachable(synced(n).with_peer_probes(&[0], probe).with_peer_probes(&[3 - n], Open));
+    let rows = [
+        ([probing(1, NoResponse), probing(2, NoResponse)], true),
+        ([probing(1, NoResponse), probing(2, Open)], false),
+        ([unreachable_peer(1), unreachable_peer(2)], false),
+    ];
+    check_all_rows(rows, |(peers, expected)| assert_eq!(is_unreachable_for_peers("mysql/0", &peers), expected));
 }

@@ -288,8 +288,14 @@ mod tests {
             sample.sessions[0].command = "Killed".into();
             (at < 20).then_some(sample)
         };
+        let reading_administrator: SampleAt = |_| {
+            Some(SessionSample {
+                locks: Some(vec![MetadataLock { session_id: 7, blocks_read_only: false }]),
+                ..import()
+            })
+        };
         // Each row gives the samples, taken every 200 ms.
-        let rows: [(SampleAt, _, _, _, _); 11] = [
+        let rows: [(SampleAt, _, _, _, _); 12] = [
             (|_| None, 0..0, 1, 2, "no transaction"),
             (|at| Some(small(at + 1)), 0..0, 1, 2, "short transactions without a pause"),
             (|at| (at < 4).then(|| small(1)), 0..0, 4, 5, "a transaction that ends in time"),
@@ -298,6 +304,7 @@ mod tests {
             (|at| (at < 20).then(|| running("app", "", Some((1, 50_000)))), 10..20, 20, 21, "a large transaction"),
             (|at| (at < 20).then(|| running("vcap", "UPDATE t", Some((1, 1)))), 0..0, 20, 21, "galera-ctl sql"),
             (|_| Some(running("vcap", "", Some((1, 1)))), 0..0, 1, 2, "an idle administrator"),
+            (reading_administrator, 0..0, 1, 2, "an administrator's read lock"),
             (|at| (at < 20).then(import), 0..0, 20, 21, "an import"),
             (|at| (at < 20).then(|| running("app", "ALTER TABLE t", None)), 0..0, 20, 21, "a schema change"),
             (committing, 0..0, 20, 21, "a commit under flow control"),
@@ -338,15 +345,17 @@ mod tests {
             SessionSample { transactions, ..pooled("Sleep", false) }
         };
         let migration: SampleAt = |at| SessionSample { schema_change_count: at.min(1), ..pooled("Sleep", false) };
+        let administrator: SampleAt = |_| SessionSample { admin_user: "app".into(), ..pooled("Sleep", false) };
         let planned = Some(Duration::from_millis(150));
         // Each row gives the samples, taken every 50 ms. A planned handover holds new clients from sample 3.
-        let rows: [(SampleAt, _, _, _, _); 9] = [
+        let rows: [(SampleAt, _, _, _, _); 10] = [
             (|_| pooled("Sleep", false), planned, Some(4), 6, "idle"),
             (|at| pooled(if at < 9 { "Query" } else { "Sleep" }, false), planned, Some(9), 10, "a statement"),
             (|at| pooled("Sleep", at < 9), planned, Some(9), 10, "between the statements of a transaction"),
             (|_| pooled("Query", true), planned, None, 23, "never idle"),
             (lasting_lock, planned, None, 6, "GET_LOCK or LOCK TABLES"),
             (snapshot, planned, None, 23, "a dump between two tables"),
+            (administrator, planned, None, 6, "the local administrator"),
             (migration, planned, None, 6, "a migration"),
             (|_| SessionSample { locks: None, ..pooled("Sleep", false) }, planned, None, 6, "no list of locks"),
             (|_| pooled("Sleep", false), None, None, 3, "a failover"),
@@ -362,5 +371,26 @@ mod tests {
             });
             assert_eq!((killed_at, ended_at), (expected_kill, Some(expected_end)), "{case}");
         });
+    }
+
+    #[test]
+    fn sessions_are_sampled_without_a_pause_only_while_idle_ones_are_ended() {
+        let (start, sample) = (Duration::from_secs(1), pooled("Query", false));
+        check_all_rows([Some(Duration::from_secs(2)), None], |first_part| {
+            let mut grace = SessionGrace::new(first_part);
+            assert_eq!((grace.is_sample_due(start), grace.is_planned()), (true, first_part.is_some()));
+            grace.on_sample(&sample, start);
+            let next = start + SAMPLE_INTERVAL;
+            assert_eq!([start, next].map(|now| grace.is_sample_due(now)), [false, true]);
+            grace.on_sample(&sample, next);
+            assert_eq!(grace.is_sample_due(next), first_part.is_some());
+        });
+    }
+
+    #[test]
+    fn awaited_rows_are_rounded_down() {
+        let mut grace = SessionGrace::new(Some(Duration::from_secs(2)));
+        grace.on_sample(&running("app", "", Some((1, 25_000))), Duration::ZERO);
+        assert_eq!(grace.awaited_rows(), 20_000);
     }
 }

@@ -211,3 +211,39 @@ fn read_only_mode_stays_in_force_only_while_the_server_stays_read_only() {
         );
     });
 }
+
+#[test]
+fn marker_is_set_for_as_long_as_the_server_may_be_open() {
+    use WriterStep::*;
+    assert_eq!(CLAIM.steps(), [CheckLag, SetMarker, CompareAndSet, ConfirmClaim, OpenServer]);
+    assert_eq!(Close.steps(), [CloseServer, RemoveMarker]);
+}
+
+// The time for which the role has been vacant must not run while the holder is still closing.
+#[test]
+fn own_role_is_vacant_only_once_the_marker_is_gone_and_the_server_closed() {
+    let view = view(1, &[0, 1]);
+    check_all_rows(
+        [(true, false, false), (false, true, false), (false, false, true)],
+        |(has_marker, is_server_open, expected)| {
+            assert_eq!(is_vacant(&WriterFacts { has_marker, is_server_open, ..standby(&view, &[]) }), expected);
+        },
+    );
+}
+
+#[test]
+fn last_holder_lets_the_successor_that_it_named_claim_first() {
+    let (view, peers) = (view(1, &[0, 1]), [closed(0)]);
+    let facts = WriterFacts { requested_successor: Some("mysql/0"), ..standby(&view, &peers) };
+    assert_eq!(decide_writer_action(&facts), StayClosed);
+    assert_eq!(decide_writer_action(&WriterFacts { vacant_for: CLAIM_DELAY_PER_RANK, ..facts }), CLAIM);
+}
+
+#[test]
+fn contact_with_the_proxies_counts_as_lasting_after_a_delay() {
+    use ProxyContact::*;
+    let rows = [(true, 14, New), (true, 15, Lasting), (false, 14, Lost), (false, 15, LastinglyLost)];
+    check_all_rows(rows, |(is_reached, seconds, expected)| {
+        assert_eq!(proxy_contact(is_reached, Duration::from_secs(seconds)), expected);
+    });
+}

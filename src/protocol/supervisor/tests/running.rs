@@ -233,6 +233,9 @@ fn non_primary_member_coordinates_unless_it_is_fenced_or_stopping() {
 fn graceful_departure_is_forgotten_once_a_new_view_has_the_peer() {
     let mut vm =
         adopted(false, |state| ["mysql/1", "mysql/2"].iter().for_each(|name| state.record_peer_departure(name, false)));
+    let without_quorum =
+        primary_member(0, 9, &[0, 2]).with_wsrep(|w| w.cluster_status = galera::wsrep::WsrepClusterStatus::NonPrimary);
+    vm.probe(without_quorum.wsrep.map(Box::new));
     vm.probe(primary_member(0, 9, &[0, 1]).wsrep.map(Box::new));
     assert_eq!(vm.state.peers.gracefully_departed, ["mysql/2"]);
 }

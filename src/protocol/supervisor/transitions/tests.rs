@@ -1000,3 +1000,9 @@ fn backup_is_installed_last_and_only_if_state_uuid_matches() {
         assert_eq!(effects.map(|all| describe_effects(&member_state, &all)), expected.map(str::to_owned), "{case}");
     });
 }
+
+#[test]
+fn data_is_abandoned_only_while_the_server_is_down() {
+    let effects = [Effect::AbandonDatadir(Default::default()), Effect::RemoveFence];
+    assert_eq!(effects.map(|effect| effect.requires_stopped_server()), [true, false]);
+}

@@ -132,3 +132,31 @@ fn sst_progress_shows_percent_and_time_remaining() {
         assert_eq!(SstProgress { received_bytes, total_bytes, elapsed_secs }.to_string(), expected);
     });
 }
+
+#[test]
+fn member_is_draining_only_if_its_candidacy_says_so() {
+    check_all_rows([true, false], |is_draining| {
+        let mut status = writer_status(0, None);
+        status.candidacy.as_mut().unwrap().is_draining = is_draining;
+        assert_eq!(primary_of_three(0).with(|o| o.writer = Some(status)).is_draining(), is_draining);
+    });
+}
+
+#[test]
+fn table_of_a_write_that_failed_only_on_the_peers_comes_from_their_log() {
+    let logging = |n, line| {
+        primary_of_three(n).with(|o| o.monitoring.log_findings = galera::log_markers::log_markers_of_last_run(line))
+    };
+    let voted_out = logging(0, "[ERROR] WSREP: Vote 0 (success) on x:9 is inconsistent with group. Leaving cluster.")
+        .with_wsrep(|w| w.local_state = WsrepLocalState::Inconsistent);
+    let peer = logging(1, "[ERROR] Slave SQL: Could not execute Write_rows_v1 event on table x.t; Duplicate entry");
+    assert!(voted_out.is_inconsistent());
+    assert_eq!(voted_out.inconsistent_table(&[reachable(peer)]).as_deref(), Some("x.t"));
+}
+
+#[test]
+fn vm_is_silent_only_if_no_port_answers() {
+    let with_closed_port = PeerStatus { galera_port: Some(PortProbe::Refused), ..unreachable_peer(1) };
+    let rows = [(unreachable_peer(1), true), (with_closed_port, false), (reachable(down_member(1, 9)), false)];
+    check_all_rows(rows, |(peer, expected)| assert_eq!(peer.is_vm_silent(), expected));
+}

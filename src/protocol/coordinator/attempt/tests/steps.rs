@@ -312,3 +312,14 @@ fn failed_write_check_fails_the_bootstrap() {
         Err(&AttemptOutcome::Failed(BootstrapFailure::WriteCheckFailed("no".into())))
     );
 }
+
+#[test]
+fn only_members_that_still_have_work_are_awaited() {
+    assert_eq!(after_bootstrap_command().coordinator.awaited_members(), [0]);
+    let serving = |n| non_primary_member(n, 9, 2).fenced_while_serving();
+    let peers = CommandResult::Polled([stopped_and_fenced(0), serving(1), serving(2)].map(reachable).to_vec());
+    let mut harness = CoordinatorHarness::new(None).run_to_decision(peers);
+    harness.feed([CommandResult::Done, CommandResult::Done]);
+    harness.feed_poll(1, [stopped_and_fenced(0), stopped_and_fenced(1), serving(2)]);
+    assert_eq!(harness.coordinator.awaited_members(), [2]);
+}

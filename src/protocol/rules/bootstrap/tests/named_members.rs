@@ -205,3 +205,36 @@ fn suggested_force_picks_a_safe_member_or_none() {
         assert_eq!(found.map(|force| force.node).as_deref(), expected, "{case}");
     });
 }
+
+#[test]
+fn intent_of_a_former_member_is_refused_as_unreachable() {
+    let peers = [with_intent_from(0, "mysql/7"), down_member(1, 9), down_member(2, 9)].map(reachable);
+    assert_eq!(summarize(&prove_unfenced(&peers)), "Unreachable");
+}
+
+/// Forces a bootstrap of `first` that accepts the loss of `second` and of an unreachable `mysql/2`.
+fn force_alone(first: Observation, second: Observation) -> BootstrapProof {
+    let force = ForcedBootstrap { accept_missing: vec!["mysql/1".into(), "mysql/2".into()], ..force_without_third() };
+    let peers = [reachable(first), reachable(second), unreachable_peer(2)];
+    prove_forced(&BootstrapEvidence::new(&cluster_of_size(3), &peers, FenceCheck::AssumeFenced), &force).unwrap()
+}
+
+#[test]
+fn excluded_member_counts_as_notified_if_it_can_be_fenced() {
+    check_all_rows(
+        [(down_member(1, 12), false), (down_member(1, 12).without_supervisor(), true)],
+        |(second, warns)| {
+            let proof = force_alone(down_member(0, 9), second);
+            assert_eq!(proof.notes().iter().any(|note| matches!(note, ProofNote::NoMajorityNotified { .. })), warns);
+        },
+    );
+}
+
+#[test]
+fn forced_bootstrap_extends_a_peers_history_unless_its_data_has_diverged_from_it() {
+    let (own, later) = (&[(1, 0)][..], &[(1, 0), (2, 5)][..]);
+    check_all_rows([(5, later), (9, own)], |(seqno, expected)| {
+        let proof = force_alone(down_member(0, seqno), down_member(1, 7).with_member_state(state_with_epochs(later)));
+        assert_eq!(*proof.epoch_history(), epoch_history(expected), "{seqno}");
+    });
+}

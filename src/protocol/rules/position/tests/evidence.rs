@@ -2,7 +2,7 @@
 
 use galera::fixtures::synced_wsrep_status;
 use galera::gvwstate::SavedView;
-use galera::log_markers::LogMarkerKind;
+use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
 use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
@@ -13,11 +13,11 @@ use super::{
 use crate::fixtures::{running, saved_view, state_with_epochs};
 use crate::rules::position::{
     DataSuspicion, LastRunEvidence, PositionOrRecoveryNeeded, detect_position_regression, determine_position_status,
-    has_unrecorded_bootstrap, position_from_files,
+    discard_outdated_start_position, has_unrecorded_bootstrap, position_from_files,
 };
 use crate::state::{BootstrapProgress, MemberState, MemberStateFields, UnsyncedSst};
 use crate::types::datadir::{DatadirState, FileState};
-use crate::types::observation::PositionRegression;
+use crate::types::observation::{PositionRegression, SupervisorPhase};
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 use crate::types::server_process::ProcessId;
 
@@ -223,5 +223,62 @@ fn recorded_ist_does_not_apply_to_later_run() {
             &LastRunEvidence::from_log_markers(last, |_| false, &member_state),
         );
         assert_eq!(actual, PositionOrRecoveryNeeded::NeedsRecovery(suspicion), "{case}");
+    });
+}
+
+#[test]
+fn evidence_is_read_from_the_markers_in_the_log() {
+    let log = log_markers_of_last_run("[ERROR] WSREP: Inconsistent by consensus");
+    assert_eq!(
+        LastRunEvidence::from_error_log(&log, &MemberState::default()),
+        LastRunEvidence { inconsistent: true, ..LastRunEvidence::default() }
+    );
+}
+
+#[test]
+fn only_a_supervised_join_explains_a_view_of_one_member() {
+    let mut joining = state_with_epochs(&[(1, 0)]);
+    joining.join.pending = with_pending_join(Some(9)).join.pending;
+    joining.set_started_process(ProcessId { pid: 7, start_ticks: 1 });
+    let rows = [
+        (7, false, false, "the others left the joiner alone"),
+        (7, true, true, "the log shows a bootstrap"),
+        (8, false, true, "another process ran last"),
+    ];
+    check_all_rows(rows, |(pid, has_bootstrapped, expected, case)| {
+        let has_marker = |kind| has_bootstrapped && kind == LogMarkerKind::StartedAsNewCluster;
+        let last_run = LastRunEvidence::from_log_markers(Some(pid), has_marker, &joining);
+        let disk = DatadirState { saved_view: saved_view(0, 7, &[0]), ..disk(grastate(STATE_UUID, -1), None) };
+        assert_eq!(has_unrecorded_bootstrap(&disk, &joining, &last_run), expected, "{case}");
+    });
+}
+
+// Galera deletes gvwstate.dat on a graceful stop.
+#[test]
+fn logged_manual_bootstrap_needs_no_saved_view() {
+    let last_run = LastRunEvidence { bootstrap_unrecorded: true, ..LastRunEvidence::default() };
+    assert!(has_unrecorded_bootstrap(&disk(grastate(STATE_UUID, 9), None), &state_with_epochs(&[(1, 0)]), &last_run));
+}
+
+#[test]
+fn vote_that_was_lost_within_an_sst_leaves_the_donors_data() {
+    let last_run = LastRunEvidence { inconsistent: true, lost_vote_within_sst: true, ..LastRunEvidence::default() };
+    assert_eq!(
+        position_from_files(&disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)), &MemberState::default(), &last_run),
+        PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::JoinInterrupted)
+    );
+}
+
+#[test]
+fn start_position_is_discarded_once_the_server_may_have_committed() {
+    let stopped_at = |seqno| running(0, 9).with(|o| o.disk.grastate = grastate(crate::fixtures::STATE_UUID, seqno));
+    let rows = [
+        (running(0, 9), true, "it is starting"),
+        (stopped_at(9), true, "grastate.dat is from before the start"),
+        (stopped_at(12), false, "it has left the group, and InnoDB is shutting down"),
+        (running(0, 9).with_phase(SupervisorPhase::Stopping), false, "it is being stopped"),
+    ];
+    check_all_rows(rows, |(member, is_kept, case)| {
+        assert_eq!(discard_outdated_start_position(member).position_status.position().is_some(), is_kept, "{case}");
     });
 }

@@ -225,9 +225,7 @@ impl<'a> Transitions<'a> {
             if sample.is_ist {
                 state.record_ist_start();
             }
-            let is_newly_joined =
-                |view: &&SavedView| view.members.len() > 1 && state.origin.recorded_gcomm_uuid != Some(view.my_uuid);
-            if let Some(view) = sample.saved_view.filter(is_newly_joined).filter(|_| state.join.pending.is_some()) {
+            if let Some(view) = sample.saved_view {
                 state.record_joined_view(view);
             }
         })

@@ -60,11 +60,9 @@ pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> Operator
                 },
             }
         }
-        BootstrapPlan::Refuse(refusal) => refusal_advice(
-            snapshot,
-            OperatorAdvice { steps: steps_for_refusal(snapshot, &refusal), ..defaults },
-            refusal,
-        ),
+        BootstrapPlan::Refuse(refusal) => {
+            refusal_advice(snapshot, OperatorAdvice { steps: steps_for_refusal(&refusal), ..defaults }, refusal)
+        }
         BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => {
             OperatorAdvice { steps: vec![OperatorStep::DiagnoseAgain], ..defaults }
         }
@@ -72,7 +70,7 @@ pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> Operator
 }
 
 /// Returns what the operator can do to obtain a proof, or before forcing a bootstrap without one.
-fn steps_for_refusal(snapshot: &ClusterSnapshot, refusal: &BootstrapRefused) -> Vec<OperatorStep> {
+fn steps_for_refusal(refusal: &BootstrapRefused) -> Vec<OperatorStep> {
     match refusal {
         BootstrapRefused::NoSupervisor(names) => vec![OperatorStep::StartJobs(names.clone())],
         BootstrapRefused::MayHaveLostData(names) => vec![OperatorStep::AttachOldDisks(names.clone())],
@@ -84,7 +82,6 @@ fn steps_for_refusal(snapshot: &ClusterSnapshot, refusal: &BootstrapRefused) -> 
             let names = members.iter().map(|(name, _)| name.clone()).collect();
             vec![OperatorStep::FixMembers { names, remedy: MemberRemedy::READ_SUPERVISOR_LOG }]
         }
-        _ if !snapshot.unreachable.is_empty() => steps_to_bring_members_back(snapshot),
         _ => advice::default_advice(&ClusterFinding::Unknown).steps,
     }
 }

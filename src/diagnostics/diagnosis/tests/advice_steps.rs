@@ -9,6 +9,7 @@ use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 use super::findings::{diagnose_peers, member_names, two_down_and};
 use super::*;
 use crate::diagnosis::advice::{AutomaticAction, AutomationBlocker};
+use crate::diagnosis::deadlock_step::DeadlockStep;
 use crate::diagnosis::disk_space_remedy::DiskSpaceRemedy;
 use crate::diagnosis::member_remedy::MemberRemedy;
 
@@ -34,6 +35,16 @@ fn each_step_appears_once_and_names_the_affected_members() {
             "only the unsupervised member must be started",
         ),
         (
+            all_reachable([alone(), down_member(1, 9).without_supervisor(), unsupervised()]),
+            vec![OperatorStep::StartJobs(member_names(&[1, 2]))],
+            "two unsupervised members share one step",
+        ),
+        (
+            all_reachable([alone(), empty_member(1), unsupervised()]),
+            vec![OperatorStep::StartJobs(member_names(&[2]))],
+            "waiting is not a step while there is something to do",
+        ),
+        (
             all_reachable([alone().in_unrecorded_component(), down_member(1, 9), down_member(2, 9)]),
             vec![OperatorStep::StartJobs(member_names(&[0]))],
             "both members wait for mysql/0 to record its bootstrap",
@@ -46,6 +57,49 @@ fn each_step_appears_once_and_names_the_affected_members() {
     ];
     check_all_rows(rows, |(peers, steps, description)| {
         assert_eq!(diagnose_peers(&peers).advice.steps, steps, "{description}")
+    });
+}
+
+#[test]
+fn first_step_addresses_the_reason_for_a_refused_bootstrap() {
+    let emptied = |n| empty_member(n).with_member_state(state_with_epochs(&[(1, 0)]));
+    let not_recovered = down_member(2, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet);
+    let rows = [
+        (two_down_and(empty_member(2)), "bosh attach-disk mysql/2"),
+        (all_reachable([0, 1, 2].map(emptied)), "galera-ctl runbook disaster-recovery"),
+        (two_down_and(not_recovered), "mysql/2: see on its VM why its position is not known"),
+    ];
+    check_all_rows(rows, |(peers, expected)| {
+        let advice = diagnose_peers(&peers).advice;
+        assert!(advice.first_steps_text().contains(expected), "{advice}");
+    });
+}
+
+#[test]
+fn deadlock_advice_keeps_quorum_on_a_member_that_has_not_logged_the_conflict() {
+    use DeadlockStep::{KillServer, RaiseWeight, ResetWeight};
+    let mut peers = with_conflict(true);
+    let conflict = peers[2].observation().unwrap().monitoring.log_findings.clone();
+    peers[0] = reachable(primary_of_three(0).with(|o| o.monitoring.log_findings = conflict));
+    let steps = [RaiseWeight("mysql/1".into()), KillServer("mysql/2".into()), ResetWeight("mysql/1".into())];
+    assert_eq!(diagnose_peers(&peers).advice.steps, steps.map(OperatorStep::EndDeadlock));
+}
+
+#[test]
+fn caution_names_the_worst_mistake_in_the_situation() {
+    let beside = |third| all_reachable([primary_of_three(0), primary_of_three(1), third]);
+    let denies = primary_of_three(2).with(|o| (o.wsrep, o.sql) = (None, SqlProbe::AccessDenied));
+    let stall = WriteStall { stalled_secs: 20, cause: StallCause::GlobalReadLock, removal: Removal::Pending };
+    let full = down_member(2, 9).with(|o| o.monitoring.host.free_bytes = Some(0));
+    let rows = [
+        (beside(denies), "Do not restart or replace a member that still has the accounts"),
+        (beside(primary_of_three(2).with(|o| o.write_stall = Some(stall))), "Do not kill a session that runs DDL"),
+        (two_primaries_and(reachable(full.clone())), "Do not delete files"),
+        (all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), full]), "Do not stop the last member"),
+    ];
+    check_all_rows(rows, |(peers, expected)| {
+        let advice = diagnose_peers(&peers).advice;
+        assert!(advice.caution_text().starts_with(expected), "{advice}");
     });
 }
 
@@ -88,6 +142,28 @@ fn full_disk_advice_fits_the_files_that_use_the_space() {
     check_all_rows(rows, |(members, remedies)| {
         let expected: Vec<OperatorStep> = remedies.into_iter().map(OperatorStep::FreeDiskSpace).collect();
         assert_eq!(diagnose_peers(&all_reachable(members)).advice.steps, expected);
+    });
+}
+
+#[test]
+fn other_files_come_first_only_if_removing_them_frees_enough() {
+    use DiskSpaceRemedy::*;
+    let (purge, delete) = (|| PurgeBinlogs(member_names(&[2])), || DeleteOtherFiles(member_names(&[2])));
+    // Each row has the MiB of data, binary logs and other files on a disk of 100 GiB.
+    let rows = [
+        ([48_000, 48_000, 6000], vec![delete(), purge(), EnlargeDisks], "they free more than 3 % of the disk"),
+        ([48_000, 51_000, 3000], vec![purge(), delete(), EnlargeDisks], "they free only 2 %"),
+        ([99_000, 1500, 1500], vec![purge(), EnlargeDisks], "the other space is file system overhead"),
+    ];
+    check_all_rows(rows, |(mib, remedies, description): ([u64; 3], Vec<_>, _)| {
+        let [data_bytes, binlog_bytes, other_bytes] = mib.map(|mib| mib << 20);
+        let full = primary_of_three(2).with(|o| {
+            (o.monitoring.host.total_bytes, o.monitoring.host.free_bytes) = (Some(100 << 30), Some(0));
+            o.monitoring.host.disk_usage =
+                Some(DiskUsage { data_bytes, binlog_bytes, other_bytes, ..DiskUsage::default() });
+        });
+        let steps = diagnose_peers(&all_reachable([primary_of_three(0), primary_of_three(1), full])).advice.steps;
+        assert_eq!(steps, remedies.into_iter().map(OperatorStep::FreeDiskSpace).collect::<Vec<_>>(), "{description}");
     });
 }
 
@@ -183,6 +259,19 @@ fn proof_keeps_prohibition_while_a_member_is_unreachable() {
     .advice;
     assert!(matches!(advice.automatic_action, AutomaticAction::Bootstrap(_)), "{advice:?}");
     assert!(advice.caution_text().starts_with("Bootstrap only with"));
+}
+
+#[test]
+fn proof_keeps_prohibition_to_restart_a_minority() {
+    let minority = non_primary_member(1, 8, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
+    let advice = diagnose_peers(&[
+        reachable(down_member(0, 9).safe_to_bootstrap()),
+        reachable(minority.with_saved_view(saved_view(1, 5, &[0, 1, 2]))),
+        unreachable_peer(2),
+    ])
+    .advice;
+    assert!(matches!(advice.automatic_action, AutomaticAction::Bootstrap(_)), "{advice:?}");
+    assert!(advice.caution_text().contains("Do not restart a running member"), "{advice}");
 }
 
 // Covers: H1

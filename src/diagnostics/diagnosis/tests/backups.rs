@@ -92,6 +92,11 @@ fn backup_problems_raise_their_warning_and_unknown_backups_are_not_denied() {
         remove_backups(status);
         status.failures = vec![failure(BackupTask::List)];
     };
+    let broken_then_unverified = |status: &mut MemberBackupStatus| {
+        let newer = BackupSummary { name: "newer".into(), age_secs: 9, verified: false, ..status.backups[0].clone() };
+        status.backups[0].broken_tables.push("t".into());
+        status.backups.push(newer);
+    };
     let window = "recoverable from 2023-11-14 21:50:00 to 2023-11-14 22:13:18, verified up to 2023-11-14 21:55:00";
     let after_gap = format!("{window}; times in UTC; the window starts after a gap (earlier points: see `galera-ctl");
     let rows = [
@@ -101,6 +106,7 @@ fn backup_problems_raise_their_warning_and_unknown_backups_are_not_denied() {
         (all_members_report(remove_backups), vec![BackupNeeded], "none taken yet"),
         (all_members_report(|s| window_of(s).breaks.push(missing_segment_after(8))), vec![BackupNeeded], window),
         (all_members_report(|s| s.backups[0].broken_tables.push("t".into())), vec![UnsafeTables], window),
+        (all_members_report(broken_then_unverified), vec![UnsafeTables], window),
         (all_members_report(|s| s.failures.push(failure(BackupTask::Prune))), vec![BackupRepositoryFault], window),
         (all_members_report(|s| s.is_local_repository = true), vec![BackupRepositoryFault], window),
         (all_members_report(unlisted), vec![BackupFailing], "unknown: no backup list from mysql/0"),
@@ -124,6 +130,15 @@ fn backup_problems_raise_their_warning_and_unknown_backups_are_not_denied() {
         assert_eq!(diagnosis.warnings.iter().map(ClusterWarning::code).collect::<Vec<_>>(), expected, "{line}");
         assert!(render_backup_line(&peers).starts_with(line), "{}", render_backup_line(&peers));
         status_screen::assert_fits_80x24(&diagnosis, &peers);
+    });
+}
+
+#[test]
+fn warning_lists_five_broken_tables_and_counts_the_rest() {
+    check_all_rows([(5, ": t0, t1, t2, t3, t4. "), (7, ": t0, t1, t2, t3, t4 and 2 more. ")], |(count, expected)| {
+        let tables = (0..count).map(|n| format!("t{n}")).collect();
+        let warning = ClusterWarning::BackupHasBrokenTables { backup: BACKUP.into(), tables }.to_string();
+        assert!(warning.contains(expected), "{warning}");
     });
 }
 

@@ -1,5 +1,7 @@
 //! Tests of a diagnosis's confidence, and of when it needs a second poll.
 
+use protocol::types::writer::{ProxyContact, WriterPhase, WriterStatus};
+
 use super::*;
 
 // Covers: S15, S23
@@ -38,6 +40,49 @@ fn confidence_depends_on_reachable_members() {
     ];
     check_all_rows(rows, |(peers, expected, description)| {
         assert_eq!(diagnose(&cluster_of_size(3), &peers).confidence, expected, "{description}");
+    });
+}
+
+#[test]
+fn missing_writer_is_unconfirmed_after_one_poll() {
+    let holder = || writer_status(2, Some(2));
+    let rows = [
+        (
+            WriterStatus { phase: WriterPhase::Opening, ..holder() },
+            ClusterFinding::PrimaryWithoutWriter(Some("mysql/2".into())),
+        ),
+        (
+            WriterStatus { proxy_contact: ProxyContact::Lost, ..holder() },
+            ClusterFinding::WriterUnreached("mysql/2".into()),
+        ),
+    ];
+    check_all_rows(rows, |(holder, finding)| {
+        let standby = |n| primary_of_three(n).with(|o| o.writer = Some(writer_status(n, Some(2))));
+        let peers = all_reachable([standby(0), standby(1), primary_of_three(2).with(|o| o.writer = Some(holder))]);
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert_eq!((diagnosis.finding, diagnosis.confidence), (finding, DiagnosisConfidence::Unconfirmed));
+    });
+}
+
+#[test]
+fn member_fault_that_may_be_brief_needs_second_poll() {
+    let failing = |sql| {
+        let third = primary_of_three(2).with(|o| (o.wsrep, o.sql) = (None, sql));
+        all_reachable([primary_of_three(0), primary_of_three(1), third])
+    };
+    let lost_since = |secs| {
+        let survivor = |n| reachable(cut_off_from(primary_of_two(n), &[2]).with_view_age(secs));
+        vec![survivor(0), survivor(1), unreachable_peer(2)]
+    };
+    let rows = [
+        (failing(SqlProbe::TimedOut), true, "a query timed out"),
+        (failing(SqlProbe::Failed { reason: "x".into() }), true, "a query failed"),
+        (failing(SqlProbe::AccessDenied), false, "a missing account does not come back"),
+        (lost_since(4), true, "the view has just changed"),
+        (lost_since(5), false, "the view is stable"),
+    ];
+    check_all_rows(rows, |(peers, expected, description)| {
+        assert_eq!(diagnose(&cluster_of_size(3), &peers).needs_second_poll, expected, "{description}");
     });
 }
 

@@ -1,8 +1,10 @@
 //! Tests of the diagnosis and the advice for members that differ.
 
 use galera::timestamp::Timestamp;
+use protocol::shell_commands::SQL_CLIENT_COMMAND;
 use protocol::types::consistency::{DataCheckSummary, Difference, DifferenceKind};
 use protocol::types::maintenance::MaintenanceScope;
+use protocol::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
 
 use super::findings::member_names;
 use super::status_screen::{assert_golden_screen, deployed};
@@ -86,6 +88,55 @@ fn repair_is_offered_from_every_side_that_has_the_accounts() {
             commands.filter_map(|c| Some(format!("{}: {}", c.member?, c.command_line))).collect();
         let expected = repairs.iter().map(|(on, from)| format!("mysql/{on}: galera-ctl repair --from mysql/{from}"));
         assert_eq!((diagnosis.code, diagnosis.class.exit_code(), commands), (code, 10, expected.collect()));
+    });
+}
+
+#[test]
+fn steps_fit_the_kind_of_difference_and_spare_the_writer() {
+    use DifferenceKind::{Definition, Rows, SuspectRows};
+    let check = "galera-ctl check-data";
+    // The writer, mysql/1, is on the side of mysql/2.
+    let (from_2, from_0) = ("galera-ctl repair --from mysql/2", "galera-ctl repair --from mysql/0");
+    let rows = [
+        (Rows, "table shop.orders", 0, vec![check, from_2, from_0], "rows differ"),
+        (Rows, "table shop.myisam", 0, vec!["galera-ctl runbook UnsafeTables"], "the rows are not replicated"),
+        (SuspectRows, "table shop.orders", 0, vec![check], "the rows have not been compared yet"),
+        (Definition, "view shop.totals", 0, vec![check, SQL_CLIENT_COMMAND, from_2, from_0], "a view has no rows"),
+        (Definition, "view shop.totals", 1, vec![check, from_2, from_0], "an omitted difference may be a table"),
+    ];
+    check_all_rows(rows, |(kind, object, omitted, expected, description)| {
+        let member = |n| {
+            primary_of_three(n).with(|o| {
+                o.consistency.differences = vec![Difference { kind, ..difference(object, &[&[1, 2], &[0]]) }];
+                o.consistency.omitted_differences = omitted;
+                o.monitoring.unsupported_tables = Some(UnsupportedTables {
+                    not_innodb: TableCountWithExamples::from_names(vec!["shop/myisam".into()]),
+                    without_pk: TableCountWithExamples::from_names(Vec::new()),
+                });
+            })
+        };
+        let steps = diagnose(&cluster_of_size(3), &[0, 1, 2].map(member).map(deployed)).advice.steps;
+        let commands: Vec<String> = steps.iter().map(|step| step.shell_commands().remove(0).command_line).collect();
+        assert_eq!(commands, expected, "{description}");
+    });
+}
+
+#[test]
+fn half_of_the_compared_members_is_not_a_majority() {
+    let finding = diagnose(&cluster_of_size(3), &all_reachable(differing(&[&[&[0], &[1]]]))).finding;
+    assert!(matches!(finding, ClusterFinding::MembersDiffer(MemberDifferences { majority: None, .. })), "{finding:?}");
+}
+
+#[test]
+fn difference_is_only_a_warning_beside_another_problem() {
+    let rows = [
+        ([0, 1, 2].map(|n| primary_of_three(n).with_wsrep(|w| w.read_only = n == 2)), "one member is read-only"),
+        ([0, 1, 2].map(|n| primary_member(n, 9, &[0, 1, 2, 3])), "a fourth member has joined"),
+    ];
+    check_all_rows(rows, |(members, description)| {
+        let diagnosis = diagnose(&cluster_of_size(3), &all_reachable(members.map(Observation::differing)));
+        let is_warned = diagnosis.warnings.iter().any(|w| w.code() == WarningCode::MembersDiffer);
+        assert_eq!((diagnosis.code, is_warned), (Degraded, true), "{description}");
     });
 }
 

@@ -1,10 +1,12 @@
 //! Tests that similar situations produce the right, distinct findings.
 
 use galera::log_markers::log_markers_of_last_run;
+use galera::sst_log::{SstFailure, SstRole};
 use protocol::state::StateIntegrity;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{PeerPortProbes, StartMode, SupervisedServerStatus, SupervisorPollResult};
 
+use super::status_screen::after_failed_ddl;
 use super::*;
 use crate::diagnosis::advice::AutomaticAction;
 use crate::diagnosis::cluster_finding::{NoAgentReachableCause, WriteStallCause};
@@ -121,6 +123,11 @@ fn finding_names_the_faulty_member_of_a_primary_component() {
     };
     assert_cluster_findings([
         (
+            paused(throttling.clone().with(|o| o.monitoring.host.datadir_write_error = Some("a write hangs".into()))),
+            PrimaryWritesStalled(WriteStallCause::DiskFull(member_names(&[2]))),
+            "the member that requests flow control cannot write",
+        ),
+        (
             paused(throttling),
             PrimaryWritesStalled(WriteStallCause::FlowControl(member_names(&[2]))),
             "one member requests flow control",
@@ -129,6 +136,26 @@ fn finding_names_the_faulty_member_of_a_primary_component() {
             paused(down_member(2, 9)),
             PrimaryWritesStalled(WriteStallCause::Unknown),
             "no running member requests flow control",
+        ),
+        (
+            paused(down_member(2, 9).with(|o| o.monitoring.host.free_bytes = Some(0))),
+            PrimaryWritesStalled(WriteStallCause::Unknown),
+            "the full disk of a stopped member pauses nothing",
+        ),
+        (
+            vec![
+                reachable(primary_of_three(0)),
+                reachable(primary_of_three(1).with_wsrep(|w| w.read_only = true)),
+                unreachable_peer(2),
+            ],
+            ClusterFinding::Degraded {
+                primary_size: 3,
+                member_count: 3,
+                counts_stopped_member: false,
+                unhealthy: member_names(&[1, 2]),
+                donors: Vec::new(),
+            },
+            "an unreachable agent does not hide another member's fault",
         ),
         (all_reachable([missing_table]), degraded(1, 1, 0), "a single-member cluster is not DegradedToOne"),
         (
@@ -189,6 +216,15 @@ fn causes_of_missing_primary_are_distinguished() {
             "Galera relays around the broken link",
         ),
         (waiting(running(2, 9).with(|o| o.sql = SqlProbe::TimedOut)), Unknown, "a hung member may be primary"),
+        (
+            all_reachable([
+                non_primary_member(0, 9, 1),
+                down_member(1, 9),
+                running(2, 9).with(|o| o.sql = SqlProbe::TimedOut),
+            ]),
+            Unknown,
+            "a member without quorum is not the only survivor while another hangs",
+        ),
     ]);
 }
 
@@ -214,17 +250,26 @@ fn service_is_not_promised_while_connections_do_not_reach_the_writer() {
 
 #[test]
 fn cause_that_hides_all_agents_is_named() {
+    let expired = |error: &str| {
+        let finding = MemberFinding::AgentUnreachableCertificateExpired;
+        (PollResult::InvalidResponse(error.into()), "certificates have expired", "rotate-certificates", finding)
+    };
     let rows = [
+        expired("invalid peer certificate: certificate expired"),
+        expired("received fatal alert: CertificateExpired"),
         (
-            PollResult::InvalidResponse("invalid peer certificate: certificate expired".into()),
-            "certificates have expired",
+            PollResult::NoResponse("DNS lookup of a.bosh timed out".into()),
+            "DNS does not resolve",
+            "bosh-dns",
+            MemberFinding::AgentUnreachableNameUnresolved,
         ),
-        (PollResult::InvalidResponse("received fatal alert: CertificateExpired".into()), "certificates have expired"),
-        (PollResult::NoResponse("DNS lookup of a.bosh timed out".into()), "DNS does not resolve"),
     ];
-    check_all_rows(rows, |(poll_result, expected)| {
+    check_all_rows(rows, |(poll_result, cause, step, member_finding)| {
         let peers = [0, 1, 2].map(|n| PeerStatus { poll_result: poll_result.clone(), ..unreachable_peer(n) });
-        assert!(diagnose(&cluster_of_size(3), &peers).finding.to_string().contains(expected));
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert!(diagnosis.finding.to_string().contains(cause), "{diagnosis}");
+        assert!(diagnosis.advice.first_steps_text().contains(step), "{diagnosis}");
+        assert_eq!(diagnosis.members[0].finding, member_finding);
     });
 }
 
@@ -395,6 +440,61 @@ fn joiner_that_finds_no_component_is_reported_as_failing() {
             "crash loop without a TLS error, as if only its peers use TLS",
         ),
     ]);
+}
+
+// Covers: H13
+#[test]
+fn stopped_member_needs_an_sst_only_if_the_gcache_lacks_its_next_transaction() {
+    let cached = |n| primary_of_two(n).with_wsrep(|w| w.local_cached_downto = Some(7));
+    let stopped_at = |seqno| all_reachable([cached(0), cached(1), down_member(2, seqno)]);
+    assert_third_member_findings([
+        (stopped_at(5), MemberFinding::StaleMemberNeedsSst(7), "seqno 6 is gone"),
+        (stopped_at(6), MemberFinding::MemberDown(SupervisorPresence::Supervised("waits".into())), "seqno 7 is cached"),
+    ]);
+}
+
+#[test]
+fn hanging_logins_are_reported_in_seconds() {
+    let hanging = primary_of_three(2).with(|o| o.sql = SqlProbe::Open { latency_ms: 12_500 });
+    let diagnosis = diagnose_peers(&all_reachable([primary_of_three(0), primary_of_three(1), hanging]));
+    assert_eq!(diagnosis.members[2].finding, MemberFinding::LoginsHang(12));
+}
+
+#[test]
+fn rejoin_after_failed_ddl_is_promised_only_with_a_cluster_to_join() {
+    assert_third_member_findings([
+        (
+            two_primaries_and(reachable(after_failed_ddl(None))),
+            MemberFinding::InconsistentAfterFailedDdl { error: Some(1969), obstacle: None },
+            "the others are serving",
+        ),
+        (
+            two_down_and(after_failed_ddl(None)),
+            MemberFinding::Inconsistent { succeeded_alone: false, unsupervised: false, table: None, ddl_error: None },
+            "the others are down",
+        ),
+    ]);
+}
+
+#[test]
+fn failed_sst_is_attributed_to_the_member_that_logged_the_error() {
+    use MemberFinding::{JoiningAfterDonorFailure, MemberOk, SstStuckOwnError};
+    use SstRole::{Donor, Joiner};
+    let own_error = |role| SstStuckOwnError(role, "no space left".into());
+    let rows = [
+        (Donor, empty_member(2), [own_error(Donor), JoiningAfterDonorFailure("mysql/0".into())], "the donor failed"),
+        (Joiner, empty_member(2), [MemberOk, own_error(Joiner)], "the joiner failed"),
+        (Donor, primary_of_three(2), [MemberOk, MemberOk], "the joiner has joined since"),
+    ];
+    check_all_rows(rows, |(failed_role, joiner, expected, description)| {
+        let logged = |member: Observation, role| {
+            let error = (role == failed_role).then(|| "no space left".into());
+            member.with(|o| o.monitoring.sst_failure = Some(SstFailure { role, logged_at: String::new(), error }))
+        };
+        let peers = all_reachable([logged(primary_of_three(0), Donor), primary_of_three(1), logged(joiner, Joiner)]);
+        let members = diagnose_peers(&peers).members;
+        assert_eq!([0, 2].map(|n| members[n].finding.clone()), expected, "{description}");
+    });
 }
 
 #[test]

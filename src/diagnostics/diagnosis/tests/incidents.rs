@@ -28,6 +28,7 @@ fn verdict_and_exit_code_say_whether_clients_can_write_and_the_first_command_hel
     use RemovalRefused::{Maintenance, PeersUnhealthy, Progressing};
     let (ok, refused) = (primary_of_three, Removal::Refused);
     let read_only = |n| ok(n).with_wsrep(|w| w.read_only = true);
+    let nearly_full = |n| ok(n).with(|o| o.monitoring.host.free_bytes = Some(1 << 30));
     let altering =
         |n| stalled(n, StallCause::LongStatement("ALTER TABLE is still running".into()), refused(Progressing));
     let down_and_full = |n| {
@@ -42,6 +43,11 @@ fn verdict_and_exit_code_say_whether_clients_can_write_and_the_first_command_hel
             vec!["monit stop mariadb", "du -ahx", "resize-disks"],
         ),
         (
+            [nearly_full(0), ok(1), full(2, refused(Maintenance), 30_000)],
+            ("DOWN", 12),
+            vec!["du -ahx", "PURGE", "resize-disks"],
+        ),
+        (
             [0, 1, 2].map(|n| full(n, refused(PeersUnhealthy), 30_000)),
             ("DOWN", 12),
             vec!["du -ahx", "PURGE", "resize-disks"],
@@ -49,6 +55,11 @@ fn verdict_and_exit_code_say_whether_clients_can_write_and_the_first_command_hel
         ([0, 1, 2].map(down_and_full), ("DOWN", 12), vec!["du -ahx", "resize-disks"]),
         ([0, 1, 2].map(read_only), ("DOWN", 12), vec!["read_only = OFF"]),
         ([ok(0), ok(1), read_only(2)], ("DEGRADED", 10), vec!["read_only = OFF"]),
+        (
+            [read_only(0), stalled(1, StallCause::GlobalReadLock, refused(Maintenance)), ok(2)],
+            ("DOWN", 12),
+            vec!["SHOW PROCESSLIST", "read_only = OFF"],
+        ),
         ([0, 1, 2].map(altering), ("DOWN", 11), vec![]),
         (
             [ok(0), ok(1), ok(2).with(|o| o.missing_tables = vec!["a/b".into()])],
@@ -96,10 +107,14 @@ fn incident_starts_at_the_last_good_poll_of_any_agent() {
     let outdated = || saw(down_member(2, 9), "08:00", "08:00");
     let altering = stalled(1, StallCause::LongStatement("ALTER TABLE is still running".into()), Removal::Pending)
         .with(|o| o.monitoring.observed_at = "2023-11-14T12:00:10Z".into());
+    // A writer with a full disk still commits at first.
+    let on_reserve = full(1, Removal::Refused(RemovalRefused::PeersUnhealthy), 3)
+        .with(|o| o.monitoring.observed_at = "2023-11-14T12:00:10Z".into());
     let rows = [
         ([saw(primary_of_two(0), "10:00", "12:00"), primary_of_two(1), outdated()], Some("10:00:00 UTC")),
         ([saw(down_member(0, 9), "10:00", "12:00"), down_member(1, 9), outdated()], Some("12:00:00 UTC")),
         ([saw(primary_of_three(0), "12:00", "12:00"), altering, primary_of_three(2)], Some("11:59:30 UTC")),
+        ([saw(primary_of_three(0), "12:00", "12:00"), on_reserve, primary_of_three(2)], Some("12:00:00 UTC")),
         ([0, 1, 2].map(|n| down_member(n, 9)), None),
     ];
     check_all_rows(rows, |(members, since)| {
@@ -130,6 +145,32 @@ fn join_looks_like_a_normal_event() {
 
 #[test]
 fn joiner_is_not_mistaken_for_a_stopped_member_in_the_cluster_size() {
-    let peers = [reachable(primary_of_two(0)), reachable(receiving_sst(1)), refusing_peer(2)];
-    assert_eq!(diagnose_all(&peers).members[2].finding, MemberFinding::AgentUnreachableJobsStopped);
+    let receiving_ist = primary_of_two(1).with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Joining);
+    check_all_rows([receiving_sst(1), receiving_ist], |joiner| {
+        let peers = [reachable(primary_of_two(0)), reachable(joiner), refusing_peer(2)];
+        assert_eq!(diagnose_all(&peers).members[2].finding, MemberFinding::AgentUnreachableJobsStopped);
+    });
+}
+
+#[test]
+fn minority_needs_an_operator_even_while_its_supervisor_is_busy() {
+    let peers = [reachable(member_waiting_for_primary(0, 9, 1)), unreachable_peer(1), unreachable_peer(2)];
+    assert_eq!(diagnose_all(&peers).class, HealthClass::DownNeedsOperator);
+}
+
+#[test]
+fn automatic_recovery_waits_only_for_members_that_can_come_back() {
+    let before_scale_in =
+        |n| down_member(n, 9).with(|o| o.member_state.peers.known_members = known_members(&[0, 1, 2, 3]));
+    let rows = [
+        (
+            vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), unreachable_peer(2)],
+            "is waiting for mysql/2",
+        ),
+        (all_reachable([0, 1, 2].map(before_scale_in)), "is blocked: mysql/3"),
+    ];
+    check_all_rows(rows, |(peers, expected)| {
+        let summary = overview_of(&diagnose_all(&peers), &peers).automatic_recovery.unwrap();
+        assert!(summary.contains(expected), "{summary}");
+    });
 }

@@ -1,6 +1,7 @@
 //! Tests that maintenance mode adds warnings and changes the advice, but never changes the diagnosis code.
 
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
+use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 use super::*;
 
@@ -175,5 +176,16 @@ fn advice_in_maintenance_names_commands_that_work_during_it() {
         let steps = diagnose(&cluster_of_size(3), &peers).advice.steps;
         let ours = steps.iter().take(2).flat_map(OperatorStep::shell_commands);
         assert_eq!(ours.map(|command| command.command_line).collect::<Vec<_>>(), named, "{description}: {steps:?}");
+    });
+}
+
+#[test]
+fn maintenance_does_not_change_advice_that_involves_no_recovery() {
+    let cause = StallCause::LongStatement("ALTER TABLE is still running".into());
+    let altering = WriteStall { stalled_secs: 40, cause, removal: Removal::Refused(RemovalRefused::Progressing) };
+    check_all_rows([None, Some(altering)], |stall| {
+        let members = [0, 1, 2].map(|n| primary_of_three(n).with(|o| o.write_stall = stall.clone()));
+        let advice = |members: [Observation; 3]| diagnose(&cluster_of_size(3), &all_reachable(members)).advice;
+        assert_eq!(advice(members.clone().map(Observation::in_maintenance)), advice(members));
     });
 }

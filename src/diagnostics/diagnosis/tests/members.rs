@@ -8,8 +8,10 @@ use protocol::types::observation::{StartMode, SupervisedServerStatus, Supervisor
 use protocol::types::position_status::{PositionSource, PositionStatus};
 use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
+use super::status_screen::after_failed_ddl;
 use super::*;
 use crate::diagnosis::codes::MemberCode::*;
+use crate::diagnosis::member_finding::describe_ddl_error;
 
 /// Returns a modifier that gives an observation an error log with a normal startup followed by `line`.
 fn with_log_line(line: &'static str) -> impl Fn(Observation) -> Observation {
@@ -488,4 +490,47 @@ fn evs_delayed_and_evict_lists_give_flapping_and_evicted() {
         let diagnosis = diagnose(&cluster_of_size(3), &peers);
         assert_third_member(&diagnosis, &peers, expected, description);
     });
+}
+
+#[test]
+fn evidence_is_not_listed_again_if_the_message_contains_it() {
+    let beside = |third| two_primaries_and(reachable(third));
+    let port_open = PeerStatus { galera_port: Some(PortProbe::Open), ..refusing_peer(2) };
+    let rows = [
+        (unreachable_with_peer_probes([PortProbe::NoResponse; 2]), vec!["Unreachable", "GaleraPortProbe"], "lost"),
+        (two_primaries_and(refusing_peer(2)), vec![], "its jobs are stopped"),
+        (two_primaries_and(port_open), vec!["Unreachable"], "only its agent is stopped"),
+        (beside(after_failed_ddl(None)), vec!["Position", "SupervisorDetail"], "a DDL failed"),
+        (beside(after_failed_ddl(Some("no room"))), vec!["Position"], "the message says what the supervisor waits for"),
+    ];
+    check_all_rows(rows, |(peers, expected, description)| {
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        let listed: Vec<String> = diagnosis.members[2].additional_evidence().map(|it| format!("{it:?}")).collect();
+        let variants: Vec<&str> = listed.iter().filter_map(|it| it.split('(').next()).collect();
+        assert_eq!(variants, expected, "{description}");
+    });
+}
+
+#[test]
+fn removed_member_reports_why_it_left() {
+    let rows = [
+        (StallCause::DiskFull, "left the cluster because of its disk, which is writable again"),
+        (StallCause::Flapping, "stays out of the cluster for a while, because its network link keeps failing"),
+        (StallCause::Unresponsive, "left the cluster because it blocked writes: mariadbd does not answer"),
+    ];
+    check_all_rows(rows, |(cause, expected)| {
+        let finding = MemberFinding::WritesStalled(WriteStall { stalled_secs: 31, cause, removal: Removal::Done });
+        assert!(finding.to_string().starts_with(expected), "{finding}");
+    });
+}
+
+#[test]
+fn ddl_error_is_explained_if_it_can_occur_on_some_members_only() {
+    let rows = [
+        (1227, "error 1227: the client lacked a privilege, so check the definers and role grants that it created"),
+        (1846, "error 1846: the session's alter_algorithm does not allow it"),
+        (1114, "error 1114: a disk is full"),
+        (1064, "error 1064"),
+    ];
+    check_all_rows(rows, |(error, expected)| assert_eq!(describe_ddl_error(error), expected));
 }

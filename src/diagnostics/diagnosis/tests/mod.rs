@@ -615,6 +615,18 @@ fn all_down_reports_how_the_members_with_data_stopped() {
     });
 }
 
+#[test]
+fn short_form_lists_unhealthy_members_and_omits_the_supervisor_status_in_an_outage() {
+    let rows = [
+        (two_primaries_and(reachable(down_member(2, 9))), "mariadbd is down; galera-start: waits"),
+        (all_reachable([0, 1, 2].map(|n| down_member(n, 9))), "mariadbd is down, galera-start is running"),
+    ];
+    check_all_rows(rows, |(peers, message)| {
+        let text = diagnose(&cluster_of_size(3), &peers).to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(text.contains(&format!("mysql/2: MemberDown: {message}")) && !text.contains("MemberOk"), "{text}");
+    });
+}
+
 // Covers: S1, S11
 #[test]
 fn stopped_jobs_are_distinguished_from_network_failure() {
@@ -653,6 +665,7 @@ fn advice_states_how_the_cluster_recovers() {
     let saved = |n| down_member(n, 9).with_saved_view(saved_view(n, 5, &[0, 1, 2]));
     let alone = |seqno| non_primary_member(0, seqno, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
     let errand = |o: Observation| o.with(|o| o.member.auto_recovery = Some(AutoRecovery::Errand));
+    let in_epoch = |n, id| down_member(n, 9).with_member_state(state_with_epochs(&[(1, 0), (id, 5)]));
     let rows = [
         (
             all_reachable([errand(down_member(0, 9)), down_member(1, 9), down_member(2, 9)]),
@@ -708,6 +721,11 @@ fn advice_states_how_the_cluster_recovers() {
             vec![reachable(down_member(0, 9)), unreachable_peer(1), reachable(down_member(2, 9))],
             "Caution: Bootstrap only with the errand or galera-ctl",
             "one member is unreachable (G10)",
+        ),
+        (
+            vec![reachable(in_epoch(0, 2)), reachable(in_epoch(1, 3)), unreachable_peer(2)],
+            "Automatic: nothing, because ",
+            "the diagnosis names only the unreachable member, so the advice reports the divergence",
         ),
     ];
     check_all_rows(rows, |(peers, expected, description)| {

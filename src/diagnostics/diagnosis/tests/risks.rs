@@ -114,6 +114,7 @@ fn az_with_half_of_the_votes_raises_warning() {
         ("abc", "", None, "one vote per AZ"),
         ("aba", "", Some((2, 3)), "majority in one AZ"),
         ("abca", "", Some((2, 4)), "exactly half in one AZ"),
+        ("abcaba", "", Some((3, 6)), "three of six in one AZ"),
         ("abcab", "", None, "less than half"),
         ("ab", "c", None, "the arbitrator has a zone of its own"),
         ("ab", "a", Some((2, 3)), "the arbitrator shares an AZ with a member"),

@@ -52,7 +52,7 @@ pub(super) fn assert_golden_screen((peers, name, description): (Vec<PeerStatus>,
     golden::assert_matches_golden(&format!("status-{name}"), description, &screen);
 }
 
-fn after_failed_ddl(join_refusal: Option<&str>) -> Observation {
+pub(super) fn after_failed_ddl(join_refusal: Option<&str>) -> Observation {
     down_member(2, 9).with(|o| {
         let (reason, upper_bound) = (UnknownPositionReason::Inconsistent, Some(position_at(9)));
         o.position_status = PositionStatus::Unknown { reason, detail: String::new(), upper_bound };

@@ -363,11 +363,12 @@ mod tests {
             ("/* user='a' */ /* b */ TRUNCATE t2", "TRUNCATE t2"),
             ("/*!40000 ALTER TABLE t DISABLE KEYS */", "/*!40000 ALTER TABLE t DISABLE KEYS */"),
             ("ALTER TABLE t ADD pin INT DEFAULT 4711", "ALTER TABLE t ADD pin INT DEFAULT"),
+            ("ALTER TABLE `t` ADD `pin` INT DEFAULT 4711", "ALTER TABLE `t` ADD `pin` INT DEFAULT"),
             ("CREATE USER u IDENTIFIED BY \"secret\"", "CREATE USER u IDENTIFIED BY"),
         ];
         check_all_rows(rows, |(statement, summary)| assert_eq!(redacted_prefix(statement.as_bytes()).0, summary));
         let is_truncated = |statement: &str| redacted_prefix(statement.as_bytes()).1;
-        assert_eq!(rows.map(|(statement, _)| is_truncated(statement)), [false, false, false, true, true]);
+        assert_eq!(rows.map(|(statement, _)| is_truncated(statement)), [false, false, false, true, true, true]);
     }
 
     #[test]
@@ -379,6 +380,14 @@ mod tests {
         });
         assert_eq!(ids, ["5.1", "5.2", "8", "8.1"]);
         assert!(["0-1-42", "5.", ".1", "5.1.1", ""].iter().all(|text| text.parse::<TransactionId>().is_err()));
+    }
+
+    #[test]
+    fn only_a_transaction_with_a_seqno_has_a_commit_id() {
+        let ddl = BinlogTransaction::new(Gtid { domain_id: 0, server_id: 1, sequence: 1 }, Timestamp(7000));
+        assert_eq!(ddl.commit_id(), None);
+        let commit = BinlogTransaction { seqno: Some(8), ..ddl };
+        assert_eq!(commit.commit_id(), Some(BinlogCommitId { seqno: 8, time: Timestamp(7000) }));
     }
 
     proptest! {

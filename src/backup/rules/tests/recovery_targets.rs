@@ -11,7 +11,8 @@ use crate::rules::recovery_target::TargetUnreachable::{
     self, ArchiveGap, BeforeBackup, BeyondArchive, DivergedChain, NoSuchTransaction, NothingToSkip,
 };
 use crate::rules::recovery_target::{
-    ArchiveEnd, RecoveryRequest, ReplayPlanner, TransactionsAroundId, segment_spans, window_beyond_binlogs,
+    ArchiveEnd, RecoveryRequest, ReplayPlanner, TransactionsAroundId, backups_beyond, earliest_recovery_time,
+    segment_spans, window_beyond_binlogs, window_that_reaches_further,
 };
 
 fn id(text: &str) -> TransactionId {
@@ -165,6 +166,32 @@ fn window_is_reported_if_the_binlogs_of_a_backup_end_before_it() {
 }
 
 #[test]
+fn later_window_is_reported_unless_the_operator_chose_an_earlier_point() {
+    // The newest backup is from after a restore, and does not count.
+    let mut backups = stored_backups("10 20 30h");
+    backups[2].manifest.chain_position.as_mut().unwrap().chain = "second".into();
+    let segments = [segment((10, 15))];
+    let rows =
+        [(0, Backup, Some(time(20))), (0, EndOfLogs, Some(time(20))), (0, Time(time(12)), None), (1, Backup, None)];
+    check_all_rows(rows, |(index, target, expected)| {
+        let window = window_that_reaches_further(&backups, &segments, &backups[index], target);
+        assert_eq!(window.map(|window| window.to), expected, "{index} {target:?}");
+    });
+}
+
+#[test]
+fn backups_of_later_chains_and_after_a_gap_are_beyond_the_binlogs() {
+    let mut backups = stored_backups("5 10 20 30 40");
+    backups[0].manifest.chain_position.as_mut().unwrap().chain = "earlier".into();
+    backups[4].manifest.chain_position.as_mut().unwrap().chain = "later".into();
+    check_all_rows([(None, "40"), (Some(19), "20 30 40"), (Some(20), "30 40")], |(gap_after, expected)| {
+        let gap = gap_after.map(|n| ArchiveEnd { backup: "10".into(), id: commit_id(n).into(), time: time(n) });
+        let beyond = backups_beyond(&backups, &backups[1], gap.as_ref()).map(|stored| &*stored.manifest.name);
+        assert_eq!(beyond.collect::<Vec<_>>().join(" "), expected, "{gap_after:?}");
+    });
+}
+
+#[test]
 fn time_selects_the_newest_earlier_backup_that_is_not_corrupt() {
     let backups = stored_backups("1 3 5! 9");
     assert_eq!(RecoveryRequest::from(Time(time(7))).select_backup(&backups, &[]), Ok(backups.get(1)));
@@ -175,6 +202,7 @@ fn time_before_all_backups_selects_the_oldest_with_a_binlog_position() {
     let mut backups = stored_backups("2 3 5");
     backups[0].manifest.chain_position = None;
     assert_eq!(RecoveryRequest::from(Time(time(1))).select_backup(&backups, &[]), Ok(backups.get(1)));
+    assert_eq!(earliest_recovery_time(&backups), Some(time(3)));
 }
 
 #[test]
@@ -232,4 +260,12 @@ fn trailing_ddl_in_a_backup_is_not_replayed() {
     let applied: Vec<_> =
         archived(5, [6, 7, 8, 9].map(ddl)).iter().map(|item| planner.push_transaction(item)).collect();
     assert_eq!(applied, [false, false, false, true].map(Ok));
+}
+
+#[test]
+fn plan_that_ends_with_ddl_has_the_last_seqno_and_the_time_of_the_ddl() {
+    let (point, request) = (chain_position(5, 0), EndOfLogs.into());
+    let mut planner = ReplayPlanner::new(&point, commit_id(5), &request);
+    assert!(archived(5, [commit(6), ddl(7)]).iter().all(|item| planner.push_transaction(item) == Ok(true)));
+    assert_eq!(planner.finish("5", false).unwrap().last_commit(), Some(BinlogCommitId { seqno: 6, time: time(7) }));
 }

@@ -86,6 +86,7 @@ fn window_is_the_newest_period_without_a_gap() {
         ("1", "1-4 5-9", "1..4 by 1, missing", "a segment is missing"),
         ("1", "4-9", "1..1 by 1, missing", "the first segment is missing"),
         ("1", "1-4 1-5 5-9", "1..9 by 1", "two members archived concurrently"),
+        ("1", "1-4 7-7", "1..4 by 1", "a segment that does not advance is ignored"),
         ("1 6", "1-4 5-9", "6..9 by 6", "a newer backup covers the present"),
         ("1 6!", "1-4 5-9", "1..4 by 1, missing", "the backup after the gap is corrupt"),
         ("1*>4 b6", "1-4 b6-9", "6..9 by 6", "a new chain is not covered by the verified backup"),
@@ -95,11 +96,13 @@ fn window_is_the_newest_period_without_a_gap() {
         ("1", "1-4 b6-9", "1..4 by 1, no backup", "the backup of the newest binlogs is deleted"),
         ("1 b6!", "1-4 b6-9", "1..4 by 1, no backup", "the backup of the newest binlogs is corrupt"),
         ("b6", "1-4 b6-9", "6..9 by 6", "old binlogs are not pruned yet"),
+        ("1", "1-4 b2-4", "1..4 by 1", "the binlogs without a backup have no newer commit"),
         ("1*", all, "1..9 by 1, verified 1", "no binlogs were replayed"),
         ("1*>4 6*>9", all, "1..9 by 6, verified 4", "binlogs between the backups were not replayed"),
         ("1*>6 3 6*>9", all, "1..9 by 6, verified 9", "all binlogs were replayed"),
         ("1*>9", "1-4 5-9", "1..4 by 1, verified 4, missing", "a verified segment is missing"),
         ("1*>4T", all, "1..4 by 1, verified 4, failed", "a replay failed"),
+        ("1*>4T", "1-4 5-9", "1..4 by 1, verified 4, missing", "the segment of the failed transaction is missing"),
         ("1 3*>4T", all, "1..4 by 3, verified 4, failed", "older backups need the failed transaction too"),
         ("1*>4T 3", all, "1..9 by 3, verified 4", "a newer backup may replay it"),
         ("1*>4T 6", all, "6..9 by 6", "a backup was taken after the failed transaction"),
@@ -107,12 +110,21 @@ fn window_is_the_newest_period_without_a_gap() {
         ("1*>4U 3", all, "1..4 by 3, verified 4, unreadable", "every backup needs the unreadable segment"),
         ("1*>4U 3*>9", all, "1..9 by 3, verified 9", "a later replay read the segment"),
         ("1*>4U@7 3*>9", all, "1..4 by 3, verified 4, unreadable", "an earlier replay read the segment"),
+        ("1*>4U@7 3*>9@7", all, "1..4 by 3, verified 4, unreadable", "a concurrent replay read the segment"),
         ("1*>4U 6*>9", all, "6..9 by 6, verified 9", "a later replay did not need the segment"),
+        ("1*>4U 5*>9", all, "5..9 by 5, verified 9", "a backup ends with the unreadable segment"),
         ("1*>4U", "1-4 4-9", "1..9 by 1, verified 4", "the unreadable segment was a duplicate, and is deleted"),
     ];
     check_all_rows(rows, |(stored, archived, expected, case)| {
         assert_eq!(window(stored, archived).as_ref().map(describe).unwrap_or_default(), expected, "{case}");
     });
+}
+
+#[test]
+fn binlogs_of_another_branch_do_not_continue_a_backup_with_the_same_seqno() {
+    let mut stored = backups("5");
+    stored[0].manifest.chain_position.as_mut().unwrap().last_commit.time = time(50);
+    assert_eq!(BackupCoverage::new(&stored, &segments("1-5 5-9")).reaches[0].last_binlog_commit(), None);
 }
 
 #[test]

@@ -5,7 +5,8 @@
 //! is a side without the administrator account, which is never correct.
 
 use protocol::rules::switchover::current_writer;
-use protocol::types::consistency::DifferenceKind;
+use protocol::types::consistency::{Difference, DifferenceKind};
+use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use super::advice::{self, AutomaticAction, OperatorAdvice, OperatorStep, ProhibitedAction};
 use super::cluster_finding::ClusterFinding;
@@ -46,8 +47,9 @@ pub(super) fn check_members_differ(snapshot: &ClusterSnapshot) -> Option<Cluster
     let defaults = advice::default_advice(&ClusterFinding::MembersDiffer(differences.clone()));
     let (steps, prohibition) = if !differences.without_admin_account.is_empty() {
         (advice::steps_for_members(snapshot, snapshot.unhealthy_members()), ProhibitedAction::ReplaceAccountSource)
-    } else if has_unreplicated_rows(snapshot) {
-        let text = "a table that differs is not InnoDB, so its rows are not replicated. Convert it first";
+    } else if may_have_unreplicated_rows(snapshot) {
+        let text =
+            "the difference may be in a table that is not InnoDB, whose rows are not replicated. Convert it first";
         let caution = "Do not repair yet: that could discard the only copy of those rows";
         (
             vec![OperatorStep::Standard(text, Some("galera-ctl runbook UnsafeTables"))],
@@ -65,15 +67,16 @@ pub(super) fn check_members_differ(snapshot: &ClusterSnapshot) -> Option<Cluster
     Some(ClusterRuleMatch::new(ClusterFinding::MembersDiffer(differences), Vec::new()).with_advice(advice))
 }
 
-fn has_unreplicated_rows(snapshot: &ClusterSnapshot) -> bool {
+fn may_have_unreplicated_rows(snapshot: &ClusterSnapshot) -> bool {
     let listed = ReportedDifferences::from_peers(snapshot.peers).listed;
-    let tables = snapshot
-        .observations
-        .iter()
-        .flat_map(|o| &o.monitoring.unsupported_tables)
-        .flat_map(|t| &t.not_innodb.first_names);
-    let mut objects = tables.map(|name| format!("table {}", name.replace('/', ".")));
-    objects.any(|object| listed.iter().any(|difference| difference.object == object))
+    let may_include = |tables: &TableCountWithExamples, difference: &Difference| {
+        let is_named =
+            tables.first_names.iter().any(|name| difference.object == format!("table {}", name.replace('/', ".")));
+        // A member names only its first few such tables.
+        is_named || tables.count > tables.first_names.len() && difference.kind == DifferenceKind::Rows
+    };
+    let mut reports = snapshot.observations.iter().flat_map(|o| &o.monitoring.unsupported_tables);
+    reports.any(|report| listed.iter().any(|difference| may_include(&report.not_innodb, difference)))
 }
 
 fn has_only(snapshot: &ClusterSnapshot, kind: DifferenceKind) -> bool {

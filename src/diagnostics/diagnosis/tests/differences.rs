@@ -122,6 +122,22 @@ fn steps_fit_the_kind_of_difference_and_spare_the_writer() {
 }
 
 #[test]
+fn rows_are_not_repaired_while_unnamed_tables_are_not_innodb() {
+    check_all_rows([(DifferenceKind::Rows, true), (DifferenceKind::Definition, false)], |(kind, is_warned)| {
+        let member = |n| {
+            primary_of_three(n).with(|o| {
+                o.consistency.differences = vec![Difference { kind, ..difference("table shop.d", &[&[1, 2], &[0]]) }];
+                let not_innodb = TableCountWithExamples { count: 4, first_names: vec!["shop/a".into()] };
+                o.monitoring.unsupported_tables =
+                    Some(UnsupportedTables { not_innodb, ..UnsupportedTables::default() });
+            })
+        };
+        let advice = diagnose(&cluster_of_size(3), &[0, 1, 2].map(member).map(deployed)).advice;
+        assert_eq!(format!("{:?}", advice.prohibition).contains("Do not repair yet"), is_warned);
+    });
+}
+
+#[test]
 fn half_of_the_compared_members_is_not_a_majority() {
     let finding = diagnose(&cluster_of_size(3), &all_reachable(differing(&[&[&[0], &[1]]]))).finding;
     assert!(matches!(finding, ClusterFinding::MembersDiffer(MemberDifferences { majority: None, .. })), "{finding:?}");

@@ -10,6 +10,7 @@ RSpec.shared_context 'with a diagnosis' do
            '--socket=/var/vcap/sys/run/mariadb/mysqld.sock'
   define_method(:ctl) { |instance, *args, **options| lab.exec(instance, program, *args, **options) }
   define_method(:client) { client }
+  define_method(:program) { program }
 
   # Polls `status` until it reports the code. A timeout shows the last status and monit's view of each VM.
   def wait_code(code, from: 0, limit: 90)
@@ -29,6 +30,14 @@ RSpec.shared_context 'with a diagnosis' do
   def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
   def pids = lab.members.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
 
+  def record_observations(name)
+    return unless ENV['UPDATE_GOLDEN']
+
+    members = JSON.parse(ctl(0, 'status', '--json').out)['members']
+    File.write(File.join(RELEASE_DIR, "spec/golden/observations/#{name}.jsonl"),
+               members.map { |member| "#{JSON.dump(member)}\n" }.join)
+  end
+
   # Checks that no mariadbd was started or stopped and no epoch was added, unless the example is tagged :restarts.
   around do |example|
     before = [pids, lab.members.map { |i| member_state(i)['epoch_history']&.size }]
@@ -42,14 +51,6 @@ end
 RSpec.describe 'galera-ctl diagnose without proxies', type: :cluster do
   ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::MINIMAL, properties: { 'mariadb.auto_recovery' => 'errand' })
   include_context 'with a diagnosis'
-
-  def record_observations(name)
-    return unless ENV['UPDATE_GOLDEN']
-
-    members = JSON.parse(ctl(0, 'status', '--json').out)['members']
-    File.write(File.join(RELEASE_DIR, "spec/golden/observations/#{name}.jsonl"),
-               members.map { |member| "#{JSON.dump(member)}\n" }.join)
-  end
 
   # Covers: S2, S4
   it 'reads the server settings that keep clients away, and the errand does nothing about them' do

@@ -63,7 +63,7 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, :gate, type: :
         rows(0, 'DROP DATABASE passing')
         events = +''
         wait('the upgrade to finish') { (events << supervisor_log.read).include?('upgrade.done') }
-        expect(events).to match(/upgrade.yielded_to_applier .*upgrade.done/m)
+        expect(events).to match(/upgrade.yielded .*upgrade.done/m)
       end
     end
   end

@@ -79,6 +79,23 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect(value(runner, 'SELECT @@event_scheduler')).to eq('OFF')
   end
 
+  it 'interrupts mariadb-upgrade when it deadlocks with the event scheduler' do
+    runner = enabled_on('tick').first
+    client = '/var/vcap/packages/mariadb/bin/mariadb --no-defaults --user=vcap ' \
+             '--socket=/var/vcap/sys/run/mariadb/mysqld.sock mysql'
+    # The real upgrade deadlocks within milliseconds. Here its first attempt waits for a lock that it also holds.
+    hold = "{ echo 'SET wsrep_on = OFF; LOCK TABLES event WRITE;'; sleep infinity; } | #{client}"
+    deadlock = "mkdir /tmp/first-upgrade && { #{hold} & while :; do #{client} -e 'SELECT 1 FROM event'; done; }"
+    supervisor_log = Lab::LogTail.new(lab.vm(runner), Lab::LogTail::SUPERVISOR)
+    lab.with_program_wrapper(runner, 'mariadb-upgrade', deadlock) do
+      lab.exec(runner, 'pkill', '-KILL', '-x', 'galera-start')
+      events = +''
+      wait('the upgrade to finish') { (events << supervisor_log.read).include?('upgrade.done') }
+      expect(events).to match(/upgrade.yielded .*upgrade.done/m)
+    end
+    expect_single_runs
+  end
+
   it 'resumes an event after a restore from a member that did not run it' do
     other = (lab.members - enabled_on('tick')).first
     name = take_backup(other)
@@ -87,5 +104,6 @@ RSpec.describe 'scheduled events', type: :cluster do
     wait_healthy
     expect_single_runs
     expect([enabled_on('tick').size, enabled_on('paused')]).to eq([1, []])
+    expect(log(other)).not_to include('upgrade.failed')
   end
 end

@@ -212,13 +212,21 @@ fn strip_statement_prefix(text: &str) -> Option<&str> {
     text.get(upper.find(end)? + end.len()..)
 }
 
-/// Describes a Galera applier whose statement was waiting for a lock in both process list samples, if there is one.
-pub fn find_blocked_applier(previous: &[ProcesslistSession], current: &[ProcesslistSession]) -> Option<String> {
+/// Describes a session that `mariadb-upgrade` may be blocking, if there is one. That is a Galera applier that was waiting
+/// for a lock in both process list samples. While the upgrade is waiting too, it is any such session, because the two may
+/// be deadlocked.
+pub fn find_session_blocked_by_upgrade(
+    previous: &[ProcesslistSession],
+    current: &[ProcesslistSession],
+    is_upgrade: impl Fn(&ProcesslistSession) -> bool,
+) -> Option<String> {
     let waited = |s: &&ProcesslistSession| {
         previous.iter().any(|b| (b.id, b.query_id) == (s.id, s.query_id) && b.is_waiting_for_lock())
     };
-    let blocked_applier = current.iter().filter(|s| s.is_applier() && s.is_waiting_for_lock()).find(waited)?;
-    Some(format!("{} is \"{}\"", blocked_applier.describe_statement(), blocked_applier.state))
+    let waiting = || current.iter().filter(|s| s.is_waiting_for_lock()).filter(waited);
+    let is_upgrade_waiting = waiting().any(&is_upgrade);
+    let blocked = waiting().find(|s| s.is_applier() || is_upgrade_waiting && !is_upgrade(s))?;
+    Some(format!("{} is \"{}\"", blocked.describe_statement(), blocked.state))
 }
 
 /// Returns whether a session of `user` made progress between two process list samples: it moved to another statement,
@@ -334,6 +342,25 @@ mod tests {
         });
     }
 
+    fn find_blocked(previous: &[ProcesslistSession], current: &[ProcesslistSession]) -> Option<String> {
+        find_session_blocked_by_upgrade(previous, current, |session| session.user == "vcap")
+    }
+
+    #[test]
+    fn other_sessions_count_as_blocked_only_while_the_upgrade_waits_too() {
+        let upgrade = |state| session(131, "vcap", "Query", state, "ALTER TABLE event MODIFY sql_mode");
+        let scheduler = |state| session(21, "event_scheduler", "Daemon", state, "");
+        let table_lock = "Waiting for table level lock";
+        let rows = [
+            ([upgrade(METADATA_LOCK_WAIT_STATE), scheduler(table_lock)], true, "a deadlock over mysql.event"),
+            ([upgrade("copy to tmp table"), scheduler(table_lock)], false, "the upgrade is working"),
+            ([upgrade(METADATA_LOCK_WAIT_STATE), scheduler("Waiting on empty queue")], false, "it blocks no one"),
+        ];
+        check_all_rows(rows, |(sessions, expected, case)| {
+            assert_eq!(find_blocked(&sessions, &sessions).is_some(), expected, "{case}");
+        });
+    }
+
     #[test]
     fn applier_is_blocked_after_lock_wait_in_two_polls() {
         let with = |user: &str, query_id: u64, state: &str| ProcesslistSession {
@@ -361,12 +388,12 @@ mod tests {
             (with("vcap", 7, table), with("vcap", 7, table), false, "not an applier"),
         ];
         check_all_rows(rows, |(before, now, expected, case)| {
-            assert_eq!(find_blocked_applier(&[before], &[now]).is_some(), expected, "{case}");
+            assert_eq!(find_blocked(&[before], &[now]).is_some(), expected, "{case}");
         });
         let description =
-            find_blocked_applier(&sessions_deadlocked_with_upgrade(), &sessions_deadlocked_with_upgrade()).unwrap();
+            find_blocked(&sessions_deadlocked_with_upgrade(), &sessions_deadlocked_with_upgrade()).unwrap();
         assert_eq!(description, "session 2 (DROP DATABASE) is \"Waiting for table level lock\"");
-        assert_eq!(find_blocked_applier(&[], &sessions_deadlocked_with_upgrade()), None);
+        assert_eq!(find_blocked(&[], &sessions_deadlocked_with_upgrade()), None);
     }
 
     #[test]

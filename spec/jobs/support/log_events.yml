@@ -49,7 +49,7 @@ All programs:
   upgrade.failed: The upgrade of the system tables failed.
   upgrade.log_settings_restore_failed: The query log settings could not be restored after `mariadb-upgrade`.
   upgrade.orphan_killed: The supervisor killed a `mariadb-upgrade` process left over from a previous run.
-  upgrade.yielded_to_applier: The supervisor stopped `mariadb-upgrade` because the upgrade blocked replication.
+  upgrade.yielded: The supervisor stopped `mariadb-upgrade` because it blocked another session, and will run it again.
   view.changed: The member's Galera state or the membership of its component changed.
   view.reset: The seqno in `mysql.wsrep_cluster` was ahead of the data. The supervisor reset that seqno so that `mariadbd` can start.
   view.reset_failed: The seqno in `mysql.wsrep_cluster` could not be reset.

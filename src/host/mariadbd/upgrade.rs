@@ -19,13 +19,13 @@ use crate::processes::child_command::mariadb_command;
 use crate::sql::heartbeat::HEARTBEAT_DATABASE;
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
 use crate::{log, processes};
-use galera::processlist::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
+use galera::processlist::{ProcesslistSession, find_session_blocked_by_upgrade, is_user_session_progressing};
 
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Interval between process list polls, which check the upgrade's progress and look for a blocked applier.
+/// Interval between process list polls, which check the upgrade's progress and look for a blocked session.
 const SESSION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Maximum number of `mariadb-upgrade` runs. It is rerun after it yields to a blocked applier.
+/// Maximum number of `mariadb-upgrade` runs. It is rerun after it yields to a blocked session.
 const MAX_ATTEMPTS: u32 = 20;
 const RETRY_DELAY: Duration = Duration::from_secs(3);
 
@@ -39,8 +39,8 @@ enum UpgradeAttemptOutcome {
     Done,
     /// `mariadb-upgrade` exited with an error, described by the message.
     Failed(String),
-    /// `mariadb-upgrade` was killed because a Galera applier was waiting for a lock. Describes the applier.
-    YieldedToApplier(String),
+    /// `mariadb-upgrade` was killed because another session was waiting for a lock. Describes that session.
+    Yielded(String),
 }
 
 /// Fails if the data was written by a newer MariaDB series than the installed one. The older server would modify the
@@ -63,10 +63,11 @@ pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
 /// Runs `mariadb-upgrade`, which exits immediately if the data directory is already at this version. Each member runs
 /// it locally without replication, because other members may still run the previous version.
 ///
-/// The upgrade is killed and retried if it blocks a Galera applier. For example, its `ALTER TABLE mysql.proc` deadlocks
-/// with a replicated `DROP DATABASE`, because they take the table lock and the metadata lock in opposite order. Galera
-/// does not abort sessions with `wsrep_on=OFF`, so flow control would then stop writes on all members. The server rolls
-/// the statement back when its client disconnects, and completed steps are not repeated.
+/// The upgrade is killed and retried if it blocks a Galera applier, or may be deadlocked with another session. Its
+/// `ALTER TABLE` takes a system table's lock before its metadata lock, and the server does not detect deadlocks between
+/// the two kinds. That happens with a replicated `DROP DATABASE` over `mysql.proc`, and with the event scheduler over
+/// `mysql.event`, and can stop writes on all members. The server rolls the statement back when its client disconnects,
+/// and completed steps are not repeated.
 ///
 /// `progress_count` is incremented while the upgrade advances. The upgrade fails after `timeouts.upgrade_stall` without
 /// progress. There is no overall timeout, because it checks every table and rewrites those that need it.
@@ -103,12 +104,9 @@ pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) 
                     .context("could not drop the corrupt system tables")?;
                 reason = error;
             }
-            UpgradeAttemptOutcome::YieldedToApplier(blocked_applier) => {
-                log::warn(
-                    "upgrade.yielded_to_applier",
-                    &[("attempt", &attempt), ("blocked_applier", &blocked_applier)],
-                );
-                reason = format!("mariadb-upgrade was stopped to unblock a Galera applier: {blocked_applier}");
+            UpgradeAttemptOutcome::Yielded(blocked) => {
+                log::warn("upgrade.yielded", &[("attempt", &attempt), ("blocked_session", &blocked)]);
+                reason = format!("mariadb-upgrade was stopped to unblock another session: {blocked}");
                 std::thread::sleep(RETRY_DELAY);
             }
         }
@@ -143,8 +141,10 @@ fn run_mariadb_upgrade(
     // If the query fails, treat the list as empty and try again at the next poll.
     let list_sessions = || prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
     // The agent's busy sessions have the same user, but select none of the databases that the upgrade works on.
-    let may_be_upgrade =
-        |session: &ProcesslistSession| session.database.as_deref().is_some_and(|name| name != HEARTBEAT_DATABASE);
+    let may_be_upgrade = |session: &ProcesslistSession| {
+        session.user == config.mariadb.admin_user
+            && session.database.as_deref().is_some_and(|name| name != HEARTBEAT_DATABASE)
+    };
     let mut child = command
         .current_dir(&config.mariadb.data_dir)
         // Child processes do the actual work, and must be killed together with it.
@@ -169,13 +169,13 @@ fn run_mariadb_upgrade(
                 bail!("mariadb-upgrade made no progress for {seconds} s; see {}", path.display())
             }
             None if last_polled_at.elapsed() >= SESSION_POLL_INTERVAL => {
-                let mut current = list_sessions();
-                current.retain(|session| session.is_applier() || may_be_upgrade(session));
-                if let Some(blocked_applier) = find_blocked_applier(&previous, &current) {
+                let current = list_sessions();
+                if let Some(blocked) = find_session_blocked_by_upgrade(&previous, &current, may_be_upgrade) {
                     kill_and_restore_log_settings(&mut child, config, log_settings);
-                    return Ok(UpgradeAttemptOutcome::YieldedToApplier(blocked_applier));
+                    return Ok(UpgradeAttemptOutcome::Yielded(blocked));
                 }
-                if is_user_session_progressing(&previous, &current, &config.mariadb.admin_user) {
+                let own: Vec<ProcesslistSession> = current.iter().filter(|s| may_be_upgrade(s)).cloned().collect();
+                if is_user_session_progressing(&previous, &own, &config.mariadb.admin_user) {
                     progress_count.fetch_add(1, Ordering::Relaxed);
                     last_progress_at = Instant::now();
                 }

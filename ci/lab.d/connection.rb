@@ -64,8 +64,9 @@ class Lab
     # Returns a short message that can be tallied. Codes below 2000 come from the server; the client library's messages
     # contain addresses, which are cut off.
     def summarize(error)
-      is_from_server = error.error_number.to_i.between?(1, 1999)
-      is_from_server ? "ERROR #{error.error_number}" : error.message[/\A[^('0-9]+/].strip
+      # The library wraps an error that arrives before the TLS handshake, as from a server without any free connection.
+      number = (error.message[/cannot be verified: (\d+) - /, 1] || error.error_number).to_i
+      number.between?(1, 1999) ? "ERROR #{number}" : error.message[/\A[^('0-9]+/].strip
     end
   end
 end

@@ -3,7 +3,7 @@
 require 'yaml'
 require_relative 'qualification'
 
-# The checks of `ci/release qualify`. Long ones are split, because an interrupted check starts again.
+# The checks of `ci/release qualify`. Long ones have parts, because an interrupted check starts again.
 module Release
   examples = { 'examples' => /^(\d+) examples?, / }
   tests = { 'unit tests' => /^test result: \w+\. (\d+) passed/ }
@@ -21,19 +21,23 @@ module Release
   end
 
   # Unless told otherwise, a lab also uses the packages that an earlier check has compiled.
-  on_debian = lambda do |name, command, counts = examples|
-    Check.new(name: name, command: "export LAB_COMPILED=; #{command}", counts: counts, versions: debian)
+  on_debian = lambda do |name, command, counts = examples, labs: nil|
+    Check.new(name: name, command: "export LAB_COMPILED=; #{command}", counts: counts, versions: debian, labs: labs)
   end
   with_build = 'source ci/setup.d/build.sh; set_up_and_build test; export LAB_TIMEOUT_FACTOR=3'
   # Fixed seeds make the row repeatable, and these draw every kind of fault. Use ci/chaos to try new ones.
   CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 6..20, 'stale-node' => 1..15,
                   'switchovers' => 50_000..50_009, 'backups' => 41_000..41_009 }.freeze
-  # Three labs share the seeds. xargs fails if one of them does.
-  chaos = lambda do |kind, seeds|
-    shares = seeds.each_slice(seeds.size.fdiv(3).ceil).with_index.map do |share, lab|
-      "'#{share.size} --seed #{share.first} --lab chaos#{lab}'"
-    end
-    "printf '%s\\n' #{shares.join(' ')} | xargs -P 3 -L 1 ci/chaos --within 180 #{"--#{kind}" if kind != 'operations'}"
+  chaos_parts = CHAOS_SEEDS.flat_map { |kind, seeds| seeds.each_slice(5).map { |part| [kind, part] } }
+  chaos = chaos_parts.each_with_index.map do |(kind, seeds), index|
+    command = "ci/chaos #{seeds.size} --seed #{seeds.first} --lab chaos#{index} --within 180"
+    command += " --#{kind}" if kind != 'operations'
+    on_debian.call("chaos-#{kind}/#{seeds.first}", "#{with_build}; #{command}", schedules, labs: 1)
+  end
+  spec_files = Dir.glob('*_spec.rb', base: File.expand_path('../../spec/cluster', __dir__))
+  extended_clusters = spec_files.map do |file|
+    name = file.delete_suffix('_spec.rb')
+    on_debian.call("extended/#{name}", "ci/test --extended cluster-#{name}", labs: name == 'lab' ? 2 : 1)
   end
   packages = 'galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat'
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
@@ -42,9 +46,17 @@ module Release
     on_debian.call('demo', 'ci/demo', { 'outages' => /== Outage \d/ }),
     on_debian.call('gate', 'ci/test', tests.merge(examples)),
     # The package specs skip an example without the blobs.
-    *(1..6).map do |part|
-      on_debian.call("extended-#{part}", "ci/release blobs; ci/test --extended #{part}/6", tests.merge(examples))
-    end,
+    on_debian.call('extended/without-labs', 'ci/release blobs; ci/test --extended rust jobs packages',
+                   tests.merge(examples)),
+    *extended_clusters,
+    on_debian.call('restores', "#{with_build}; ci/test restores", labs: 1),
+    on_debian.call('random-restores', "#{with_build}; LAB=random ci/test random-restores --seed 1",
+                   { 'targets' => / s  ok / }, labs: 1),
+    on_debian.call('drivers', "#{with_build}; ci/test drivers", labs: 1),
+    on_debian.call('applications', "#{with_build}; ci/test applications", labs: 1),
+    *chaos,
+    on_debian.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
+                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }),
     on_debian.call('integrations', 'ci/test integrations').tap do |check|
       check.needs = { 'micromamba' => 'command -v micromamba' }
       check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
@@ -52,15 +64,6 @@ module Release
     on_debian.call('update', 'ci/test update').tap do |check|
       check.versions = %(#{debian.chomp} | sed "s/$/, from $(cat target/update/from)/")
     end,
-    on_debian.call('restores', "#{with_build}; ci/test restores"),
-    on_debian.call('random-restores', "#{with_build}; ci/test random-restores --seed 1", { 'targets' => / s  ok / }),
-    on_debian.call('drivers', "#{with_build}; ci/test drivers"),
-    on_debian.call('applications', "#{with_build}; ci/test applications"),
-    *CHAOS_SEEDS.map do |kind, seeds|
-      on_debian.call("chaos-#{kind}", "#{with_build}; ci/setup s3; #{chaos.call(kind, seeds)}", schedules)
-    end,
-    on_debian.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
-                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }),
     Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
     Check.new(name: 'mutants', command: 'ci/test mutants', counts: { 'mutants' => /^(\d+) mutants: / }, versions: rust,
               needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),

@@ -25,8 +25,8 @@ max_labs=${TEST_JOBS:-3}
 checks=()
 declare -A commands lab_counts
 declare -A labs_by_pid
-# `select_checks` keeps every `part_count`th check in alphabetical order, starting with number `part_index`.
-part_index=1 part_count=1 only_failed=false
+# `select_checks` keeps only the named checks, if there are any.
+named_checks=() only_failed=false
 
 scratch=$(mktemp -d)
 # Each lab appends its name to this file. Every check has a file of its own.
@@ -99,16 +99,14 @@ run_rspec() {
 
 has_passed() { [ "$(cat "$results/$1.status" 2>/dev/null)" = 0 ]; }
 
-# select_checks SUITE: drops the checks of other parts, and with `only_failed` those that have passed. Forgets the
+# select_checks SUITE: drops the checks that are not named, and with `only_failed` those that have passed. Forgets the
 # earlier results of the rest, so that a check counts as failed if the run is interrupted before the check ends.
 select_checks() {
-  local name part selected=()
+  local name selected=()
   results=$PWD/target/test-results/$1
   mkdir -p "$results"
-  # Not in the order of `checks`, which changes when a file grows. A fixed file would then move to another part.
-  part=$(printf '%s\n' "${checks[@]}" | LC_ALL=C sort | sed -n "$part_index~${part_count}p")
-  for name in "${checks[@]}"; do
-    grep -qxF "$name" <<<"$part" || continue
+  for name in "${named_checks[@]:-${checks[@]}}"; do
+    [ -n "${commands[$name]:-}" ] || { echo "ci/test: unknown check $name; choose from: ${checks[*]}" >&2; exit 2; }
     if $only_failed && has_passed "$name"; then continue; fi
     rm -f "$results/$name".{status,out,json}
     selected+=("$name")

@@ -57,6 +57,21 @@ RSpec.describe Release::Qualification do
     expect([qualify(checks).exit_code, runs]).to eq([0, %w[first second second]])
   end
 
+  it 'passes a row only when all of its parts have passed, and repeats only the others' do
+    checks = [check('row/first'), check('row/second', 'test -e target/fixed; echo 1 examples')]
+    expect(qualify(checks, 'row/first')).to have_attributes(exit_code: 3, table: /not run: 1 of 2 parts/)
+    expect(qualify(checks)).to have_attributes(exit_code: 1, table: %r{failed: row/second})
+    shell('touch target/fixed')
+    expect(qualify(checks)).to have_attributes(exit_code: 0, table: /^\| row \| \h{8} \| 3 examples \| passed/)
+    expect(runs).to eq(%w[row/first row/second row/second])
+  end
+
+  it 'runs three labs at once, and every other check alone' do
+    meet = 'until [ $(grep -c lab target/runs) = 3 ]; do sleep 0.1; done; sleep 1; echo ended >>target/runs'
+    qualify([*(1..3).map { |n| check("lab#{n}", meet, labs: 1) }, check('alone')], time_limit: 60)
+    expect(runs.drop(3)).to eq(%w[ended ended ended alone])
+  end
+
   it 'uses the results of another commit only on request, and says so' do
     checks = [check('first'), check('second')]
     qualify(checks)
@@ -77,6 +92,6 @@ RSpec.describe Release::Qualification do
     commands = Release::CHECKS.map(&:command).join("\n")
     expect(commands[%r{ci/release compile (.*)}, 1].split)
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
-    expect(commands.scan(/'(\d+) --seed/).sum { |count,| Integer(count) }).to eq(100)
+    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(100)
   end
 end

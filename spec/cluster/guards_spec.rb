@@ -24,6 +24,15 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
   def error_of(statements) = as_app(statements).err[/ERROR (\d+)/, 1]&.to_i
   def on_each_member(query) = lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; #{query}") }
 
+  # The server logs the name of a table that is full.
+  def forge_log_text(member, names)
+    overflows = names.map do |name|
+      "CREATE TEMPORARY TABLE `#{name}` (a INT PRIMARY KEY) ENGINE = MEMORY; " \
+        "INSERT INTO `#{name}` SELECT seq FROM seq_1_to_20000;\n"
+    end
+    as_app("SET max_heap_table_size = 16384;\n#{overflows.join}", on: member)
+  end
+
   it 'refuse tables and changes that would not replicate', :gate do
     refused = [*%w[MyISAM Aria MEMORY].map { |engine| "CREATE TABLE t (id INT PRIMARY KEY) ENGINE = #{engine}" },
                'CREATE TABLE t (id INT)', 'SET wsrep_OSU_method = RSU; CREATE TABLE t (id INT PRIMARY KEY)']
@@ -199,13 +208,18 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     lines = ['Starting MariaDB as process 8 ', 'start_prim is enabled ',
              'New COMPONENT: primary = yes, bootstrap = yes',
              "Quorum results:\nact_id=2\n", "\ngroup UUID=#{wsrep(0, 'cluster_state_uuid')}\n"]
-    overflow = lambda do |name|
-      "CREATE TEMPORARY TABLE `#{name}.` (a INT PRIMARY KEY) ENGINE = MEMORY; " \
-      "INSERT INTO `#{name}.` SELECT seq FROM seq_1_to_20000;\n"
-    end
-    as_app("SET max_heap_table_size = 16384;\n#{lines.map(&overflow).join}", on: member)
+    forge_log_text(member, lines.map { |line| "#{line}." })
     expect(log(member, 'mariadb/mariadb.err.log')).to include('as process 8 ')
     expect { lab.restart(member) }.not_to(change { epoch_history(member) })
+  end
+
+  it 'ignore a vote that a client forges in the error log' do
+    member = writer
+    forge_log_text(member, ["() initiates vote on #{wsrep(0, 'cluster_state_uuid')}:99999,", "\n    1/1\n."])
+    expect(log(member, 'mariadb/mariadb.err.log')).to include('() initiates vote on ')
+    # The supervisor looks for a missed vote in each new view.
+    expect { lab.restart(standby) }.not_to(change { lab.mariadbd(member) })
+    wait_healthy
   end
 
   it 'stop a dump of the mysql database before it deletes accounts', :gate do

@@ -69,6 +69,17 @@ pub fn is_vote_within_sst(status_file: &str, sst_info: &str) -> bool {
     !has_failed && vote.zip(first_position(sst_info)).is_some_and(is_within)
 }
 
+/// Parses `Member 0(NODE) initiates vote on POSITION,CODE: MESSAGE` into the node name and the position.
+///
+/// The server also logs names that a client has chosen. With the 16 digits of the code, the text from `)` on is longer
+/// than the 64 characters of a name.
+fn parse_vote_request(line: &str) -> Option<(&str, Position)> {
+    let (member, vote) = line.split_once(") initiates vote on ")?;
+    let (position, code) = vote.split_once(',')?;
+    u64::from_str_radix(code.get(..16)?, 16).ok()?;
+    Some((member.split_once('(')?.1, position.parse().ok()?))
+}
+
 /// Returns the position of a write set that succeeded on the Synced member `instance`, although it failed on the only
 /// member that voted. `log` is the error log of the current run, so a client may have forged the result.
 ///
@@ -80,9 +91,8 @@ pub fn find_missed_vote(log: &str, instance: &str, failed_seqnos: &[u64]) -> Opt
     };
     let (mut peer_failure, mut last_missed, mut sst_seqno) = (None, None, 0);
     for line in log.lines() {
-        if let Some(position) = position_after(line, ") initiates vote on ") {
-            let voter = line.split_once('(').and_then(|(_, rest)| rest.split_once(')'));
-            peer_failure = voter.is_some_and(|(name, _)| instance_of(name) != instance).then_some(position);
+        if let Some((voter, position)) = parse_vote_request(line) {
+            peer_failure = (instance_of(voter) != instance).then_some(position);
         } else if line.starts_with("   ") && line.ends_with(" 1/1") {
             last_missed = peer_failure.take().or(last_missed);
         } else if let Some(position) = position_after(line, "WSREP: Recovered position from storage: ") {
@@ -144,7 +154,9 @@ mod tests {
             )
         };
         let sst_at = |seqno| format!("3 [Note] WSREP: Recovered position from storage: {}\n", AT.replace(":45", seqno));
-        let rows: [(_, &[u64], _, _); 6] = [
+        let forged = format!("The table '() initiates vote on {AT},de5' is full\nThe table '\n    1/1\n.' is full");
+        let rows: [(_, &[u64], _, _); 7] = [
+            (forged, &[], false, "a client's table names"),
             (vote("mysql-0", "1/1"), &[12], true, "during an IST"),
             (vote("mysql-0", "1/1") + &sst_at(":44"), &[], true, "after the copy of an SST"),
             (vote("mysql-0", "1/1") + &sst_at(":45"), &[], false, "before the copy of an SST"),

@@ -12,7 +12,7 @@ module RandomRestores
     def id_text = id.last.zero? ? id.first.to_s : id.join('.')
   end
 
-  # The only client of the cluster. Runs one transaction at a time on a random member or proxy, and records it in the
+  # The only client of the cluster. Runs one transaction at a time on the writer or the proxy, and records it in the
   # ledger.
   class Client
     USER = 'shop'
@@ -54,12 +54,16 @@ module RandomRestores
     private
 
     # Returns a connection that has seen all earlier transactions, and the last seqno. Returns nil if the server is not
-    # ready.
+    # ready, or is a standby. After a standby's refusal, the client would write nothing until the event is over.
     def connect(address = @cluster.addresses.sample(random: @random))
       connection = Lab::Connection.new(@cluster.lab, address, user: USER, password: PASSWORD,
                                        timeout: 30 * Lab::TIMEOUT_FACTOR, connect_timeout: 1)
       connection.query('SET SESSION wsrep_sync_wait = 15', "USE #{DATABASE}")
-      [connection, last_committed(connection)]
+      is_writer = connection.query('SELECT @@read_only + 0').dig(0, 0).to_i.zero?
+      return [connection, last_committed(connection)] if is_writer
+
+      connection.close
+      nil
     rescue Lab::Connection::Lost
       connection&.close
       nil

@@ -37,7 +37,8 @@ module Release
   spec_files = Dir.glob('*_spec.rb', base: File.expand_path('../../spec/cluster', __dir__))
   extended_clusters = spec_files.map do |file|
     name = file.delete_suffix('_spec.rb')
-    on_debian.call("extended/#{name}", "ci/test --extended cluster-#{name}", labs: name == 'lab' ? 2 : 1)
+    labs = %w[lab second_site].include?(name) ? 2 : 1
+    on_debian.call("extended/#{name}", "ci/test --extended cluster-#{name}", labs: labs)
   end
   packages = 'galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat'
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }

@@ -87,7 +87,7 @@ add_specs() {
   name=${name//\//-}
   add_check "$name" run_rspec "$name" "$@"
   case "$1" in
-    spec/cluster/lab_spec.rb) lab_counts[$name]=2 ;;
+    spec/cluster/lab_spec.rb | spec/cluster/second_site_spec.rb) lab_counts[$name]=2 ;;
     spec/cluster/*) lab_counts[$name]=1 ;;
   esac
 }

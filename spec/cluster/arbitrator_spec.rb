@@ -210,7 +210,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   end
 
   # RSU pauses Galera: transactions sent meanwhile are ordered and seen by garbd, but never acknowledged.
-  it 'restarts a garbd that is ahead of the crashed members (chaos seed 41090)' do
+  it 'restarts a garbd that is ahead of the crashed members' do
     write(0, 'before garbd is ahead')
     rows(0, 'CREATE TABLE ledger.held (id INT PRIMARY KEY)')
     lab.monit(1, 'unmonitor', 'mariadb')

@@ -270,7 +270,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     expect_nothing_lost
   end
 
-  it 'rejects the same conflicts as its peers on a member that restarts at once after a kill (chaos seed 31015)' do
+  it 'rejects the same conflicts as its peers on a member that restarts at once after a kill' do
     rows(0,
          'CREATE DATABASE stale; CREATE TABLE stale.gate (a INT PRIMARY KEY); ' \
          'CREATE TABLE stale.t (a INT PRIMARY KEY, n INT); ' \

@@ -395,7 +395,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   end
 
   # The server sometimes hangs at this point after a SIGTERM that arrived while it waited for its group.
-  it 'aborts a start that reaches Synced and applies writes but never opens SQL (chaos seed 35001)' do
+  it 'aborts a start that reaches Synced and applies writes but never opens SQL' do
     aborts = -> { log(2).scan('startup has made no progress for').size }
     before = aborts.call
     lab.stop(2)

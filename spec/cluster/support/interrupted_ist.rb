@@ -53,7 +53,7 @@ RSpec.shared_examples 'an interrupted IST' do
     end
   end
 
-  # A kill between the commit of a view and InnoDB recording its seqno leaves this state (chaos seed 19022).
+  # A kill between the commit of a view and InnoDB recording its seqno leaves this state.
   it 'needs no SST when the view in mysql.wsrep_cluster is one seqno ahead of the position' do
     kill_with_view_ahead(2, 1)
     write(0, "mysql/2 does not have this #{SecureRandom.hex(4)}")

@@ -418,7 +418,7 @@ mod tests {
                 "the members count garbd",
             ),
             (vec![pair(0), pair(1)], Some(garbd_state(true, 3, 30)), "count no arbitrator", "garbd hangs"),
-            (none(), Some(failed(false)), "has failed", "fatal error with the port closed (seed 41090)"),
+            (none(), Some(failed(false)), "has failed", "fatal error with the port closed"),
             (none(), Some(failed(true)), "keep running: garbd is voting", "forged error line in the log"),
             (
                 vec![isolated(0), unreachable_peer(1)],

@@ -24,6 +24,8 @@ class Lab
                            read_timeout: timeout, write_timeout: timeout, as: :array, cast: false,
                            **tls_options(lab.client_ca))
       end
+      # Otherwise every process that the lab starts would inherit the connection.
+      socket.close_on_exec = true
     rescue Mysql2::Error => e
       raise Lost, summarize(e)
     end
@@ -37,7 +39,7 @@ class Lab
     end
 
     # Waits until the server closes this idle connection. Returns nil after `limit` seconds.
-    def wait_for_disconnect(limit) = IO.for_fd(@client.socket, autoclose: false).wait_readable(limit)
+    def wait_for_disconnect(limit) = socket.wait_readable(limit)
 
     def close = @client.close
 
@@ -56,6 +58,8 @@ class Lab
     end
 
     private
+
+    def socket = IO.for_fd(@client.socket, autoclose: false)
 
     # Since version 3.4, Connector/C cannot check the CA without the host name. The lab connects to IP addresses, which
     # no certificate names, so with that version it only encrypts.

@@ -74,6 +74,8 @@ RSpec.describe 'a busy cluster with the default timeouts', type: :cluster do
 
   it 'keeps its sessions during a burst of 2,000 TLS connections, and rejects those beyond the limit' do
     Process.setrlimit(:NOFILE, Process.getrlimit(:NOFILE).last)
+    # All clients are threads of this process. Beside other labs, some need more than 10 s to start their handshake.
+    rows(writer, "SET GLOBAL connect_timeout = @@connect_timeout * #{Lab::TIMEOUT_FACTOR}")
     expect_no_removal_or_failover('a burst of connections') do
       Array.new(100) { |n| Thread.new { 20.times { connect(proxies[n % 2]) } } }.each(&:join)
       expect { 11.times { connect('proxy/0') } }.to raise_error(Lab::Connection::Lost)

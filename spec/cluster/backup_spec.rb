@@ -156,6 +156,13 @@ RSpec.describe 'backups to a directory', type: :cluster do
     rows(2, ConcurrentDdl::CLEANUP)
   end
 
+  # mariadb-upgrade does this after every SST. In the example above, the dropped databases would hide the defect.
+  it 'takes a correct backup while a statistics table is altered' do
+    result = with_backup_held(2, 'ibdata1') { without_guards { rows(2, 'ALTER TABLE mysql.index_stats FORCE') } }
+    expect_success(result)
+    expect_success(backup(2, 'verify'))
+  end
+
   it 'refuses to back up a member whose SST omitted a table', :gate do
     log_line = 'InnoDB: Tablespace 12 was not found at ./ledger/gone.ibd when restoring a (partial?) backup.'
     lab.exec(2, 'sh', '-c', 'cat >"$0"; chown vcap "$0"', data_path(2, 'mariabackup.prepare.log'), stdin: log_line)

@@ -1,4 +1,4 @@
-//! Corrects how the `mariadb-backup` stream (xbstream format) handles databases that are dropped during a backup.
+//! Corrects how the `mariadb-backup` stream (xbstream format) handles DDL that runs during a backup.
 //!
 //! `mariadb-backup` copies files while DDL is allowed, then blocks DDL and sends the changes: every definition
 //! (`db.opt`, `.frm`) and, for InnoDB tables, `.new`, `.del` and `.ren` files. That part is correct. Finally it replays
@@ -9,7 +9,8 @@
 //! - It stops at a database that was both created and dropped, and removes no later one.
 //!
 //! The run still ends with "completed OK!" (measured on 10.11.19 and 11.8.9). This module therefore filters out those
-//! removals and infers the dropped databases from the definitions in the stream.
+//! removals and infers the dropped databases from the definitions in the stream. For files that are sent twice, see
+//! [`repair_flags`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const CHUNK_MAGIC: &[u8; 8] = b"XBSTCK01";
 /// Exclusive upper bound on the length of a path in an xbstream chunk, in bytes (`FN_REFLEN`).
 pub const PATH_LENGTH_LIMIT: u64 = 512;
+/// Chunk flag that lets `mbstream` replace an existing file (`XB_STREAM_FLAG_REWRITE`).
+pub const REWRITE_FLAG: u8 = 0x02;
 
 /// The operation that an xbstream chunk performs on its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +51,16 @@ impl MbstreamChunkKind {
 /// Returns whether `path` is a `.ren` file, which contains the new name of a table as `schema/table`.
 pub fn is_table_rename_file(path: &str) -> bool {
     path.ends_with(".ren")
+}
+
+/// Returns the flags for a chunk, so that the last copy of a database's file replaces any earlier one.
+///
+/// If a statistics table such as `mysql.index_stats` is altered during a backup, as `mariadb-upgrade` does,
+/// `mariadb-backup` sends it once for the DDL and again at the end. The second copy lacks [`REWRITE_FLAG`], so `mbstream`
+/// stops with "File exists" (measured on 10.11.19). An empty file has only an end-of-file chunk, which never has the flag.
+pub fn repair_flags(flags: u8, kind: MbstreamChunkKind, path: &str) -> u8 {
+    let can_create_file = matches!(kind, MbstreamChunkKind::Payload | MbstreamChunkKind::EndOfFile);
+    if can_create_file && path.contains('/') { flags | REWRITE_FLAG } else { flags }
 }
 
 /// Follows the chunks of a backup stream to determine which databases were dropped during the backup.

@@ -355,9 +355,8 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
     let _meter = ProgressMeter::with_estimate("Copying", WorkUnit::Bytes, &bytes_read, to_copy);
     let repository = context.repository.clone();
     let key = data_object_key(name, repository.access.encryption.is_encryption_enabled());
-    let store = move || {
-        repository.write_object(&key, expected, |writer| sst_stream::repair_dropped_databases(throttled, writer))
-    };
+    let store =
+        move || repository.write_object(&key, expected, |writer| sst_stream::repair_mbstream(throttled, writer));
     let mut wait = ServerWaitReporter::new(context, "mariadb-backup or the backup storage");
     let stored = run_with_stall_timeout(
         "the backup",

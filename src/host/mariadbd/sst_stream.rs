@@ -1,4 +1,4 @@
-//! Filters for the `mariadb-backup` stream of an SST: zstd compression, and repair of the stream's trailing chunks.
+//! Filters for the `mariadb-backup` stream of an SST: zstd compression, and repair of the effects of concurrent DDL.
 //!
 //! Donor and joiner do not negotiate compression, and their settings differ during a rolling deploy. A joiner therefore
 //! accepts both compressed and uncompressed streams.
@@ -25,22 +25,17 @@ pub fn compress(mut input: impl Read, output: impl Write) -> Result<()> {
     copy(&mut input, &mut encoder).and_then(|_| encoder.finish()?.flush()).context("could not send the state transfer")
 }
 
-/// Decompresses an SST stream if it is zstd-compressed, and passes it through [`repair_dropped_databases`]. Fails if
+/// Decompresses an SST stream if it is zstd-compressed, and passes it through [`repair_mbstream`]. Fails if
 /// the stream is truncated.
 pub fn decompress_and_repair(mut input: impl Read, output: impl Write) -> Result<()> {
     let head = read_at_most(&mut input, ZSTD_MAGIC.len() as u64).context("could not receive the state transfer")?;
     let all = head.chain(input);
-    if head == ZSTD_MAGIC {
-        repair_dropped_databases(zstd::Decoder::new(all)?, output)
-    } else {
-        repair_dropped_databases(all, output)
-    }
-    .context("could not receive the state transfer")
+    if head == ZSTD_MAGIC { repair_mbstream(zstd::Decoder::new(all)?, output) } else { repair_mbstream(all, output) }
+        .context("could not receive the state transfer")
 }
 
-/// Copies an mbstream, rewriting its trailing chunks as described in [`mbstream_repair`]. Input in any other
-/// format is copied unchanged.
-pub fn repair_dropped_databases(mut input: impl Read, output: impl Write) -> Result<()> {
+/// Copies an mbstream with the corrections of [`mbstream_repair`]. Input in any other format is copied unchanged.
+pub fn repair_mbstream(mut input: impl Read, output: impl Write) -> Result<()> {
     let (mut output, mut tracker) =
         (BufWriter::with_capacity(WRITE_BUFFER_BYTES, output), DroppedDatabaseTracker::default());
     let mut magic = read_at_most(&mut input, 8)?;
@@ -50,18 +45,19 @@ pub fn repair_dropped_databases(mut input: impl Read, output: impl Write) -> Res
     }
     while !magic.is_empty() {
         ensure!(magic == mbstream_repair::CHUNK_MAGIC, "the stream is corrupt");
-        forward_chunk(MbstreamChunkReader { input: &mut input, consumed: magic }, &mut output, &mut tracker)?;
+        forward_chunk(&mut input, &mut output, &mut tracker)?;
         magic = read_at_most(&mut input, 8)?;
     }
     Ok(output.write_all(&tracker.into_trailing_chunks()).and_then(|()| output.flush())?)
 }
 
-fn forward_chunk(
-    mut chunk: MbstreamChunkReader<impl Read>,
-    output: &mut impl Write,
-    tracker: &mut DroppedDatabaseTracker,
-) -> Result<()> {
-    let [_flags, kind] = chunk.read_array()?;
+/// Forwards the chunk whose magic bytes have just been read from `input`, unless `tracker` drops it.
+fn forward_chunk(input: impl Read, output: &mut impl Write, tracker: &mut DroppedDatabaseTracker) -> Result<()> {
+    let mut chunk = MbstreamChunkReader { input, consumed: Vec::new() };
+    let [flags] = chunk.read_array()?;
+    // Only what follows the flags is forwarded unchanged.
+    chunk.consumed.clear();
+    let [kind] = chunk.read_array()?;
     let (kind, path) = (MbstreamChunkKind::from_byte(kind), chunk.read_path()?);
     let (mut payload_bytes, mut new_table_name) = (0, String::new());
     match kind {
@@ -77,6 +73,8 @@ fn forward_chunk(
         }
     }
     if tracker.should_forward_chunk(kind, &path, &new_table_name) {
+        output.write_all(mbstream_repair::CHUNK_MAGIC)?;
+        output.write_all(&[mbstream_repair::repair_flags(flags, kind, &path)])?;
         output.write_all(&chunk.consumed)?;
         ensure!(copy(&mut chunk.input.take(payload_bytes), output)? == payload_bytes, TruncatedStream);
     }
@@ -131,33 +129,39 @@ mod tests {
     }
 
     /// Builds an mbstream from words: `a/t.ibd` is a file, `a/t.ren=b/t` a file with content, `-a` a removal, and
-    /// `a/t.ibd>b/t.new` a rename.
+    /// `a/t.ibd>b/t.new` a rename. A file with a leading `!` may replace an earlier copy.
     fn build_stream(chunks: &str) -> Vec<u8> {
+        let header = |kind, path: &str| {
+            let mut bytes = encode_path_chunk(kind, &[path.trim_start_matches('!')]);
+            if path.starts_with('!') && kind != b'S' {
+                bytes[mbstream_repair::CHUNK_MAGIC.len()] = mbstream_repair::REWRITE_FLAG;
+            }
+            bytes
+        };
         let file = |path, text: &str| {
             let length = (text.len() as u64).to_le_bytes();
-            [
-                &encode_path_chunk(b'P', &[path])[..],
-                &length,
-                &[0; 12],
-                text.as_bytes(),
-                &encode_path_chunk(b'E', &[path]),
-            ]
-            .concat()
+            [&header(b'P', path)[..], &length, &[0; 12], text.as_bytes(), &header(b'E', path)].concat()
         };
         let encode = |word| match (str::strip_prefix(word, '-'), word.split_once('>'), word.split_once('=')) {
             (Some(path), ..) => encode_path_chunk(b'D', &[path]),
             (_, Some((from, to)), _) => encode_path_chunk(b'R', &[from, to]),
             (.., Some((path, text))) => file(path, text),
-            _ => [file(word, "rows"), encode_path_chunk(b'S', &[word]), vec![0; 8]].concat(),
+            _ => [file(word, "rows"), header(b'S', word), vec![0; 8]].concat(),
         };
         chunks.split_whitespace().flat_map(encode).collect()
     }
 
     #[test]
     fn all_chunk_kinds_are_forwarded_and_trailer_is_repaired() {
-        let unchanged = "ibdata1 a/t.ibd b/t.frm a/t.ren=b/t b/m.MYD>b/n.MYD -b/o.MYD";
-        let received = try_decompress(&build_stream(&format!("{unchanged} -a -b b/db.opt")));
-        assert_eq!(received, Some(build_stream(&format!("{unchanged} b/db.opt a/t.ibd>b/t.new -a"))));
+        let unchanged = "ibdata1 !a/t.ibd !b/t.frm !a/t.ren=b/t b/m.MYD>b/n.MYD -b/o.MYD";
+        let received = try_decompress(&build_stream(&format!("{unchanged} -a -b !b/db.opt")));
+        assert_eq!(received, Some(build_stream(&format!("{unchanged} !b/db.opt a/t.ibd>b/t.new -a"))));
+    }
+
+    #[test]
+    fn later_copy_of_a_table_replaces_the_earlier_one() {
+        let received = try_decompress(&build_stream("ibdata1 !mysql/index_stats.MAI mysql/index_stats.MAI"));
+        assert_eq!(received, Some(build_stream("ibdata1 !mysql/index_stats.MAI !mysql/index_stats.MAI")));
     }
 
     #[test]

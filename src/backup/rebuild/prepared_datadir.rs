@@ -21,7 +21,7 @@ use crate::io_guards::{KillOnDropChild, bytes_above_disk_reserve, ensure_disk_re
 use crate::rebuild::mariabackup_log::{MariabackupSummary, parse_summary};
 use crate::rebuild::scratch_server;
 use crate::rebuild::server_settings::to_server_options;
-use crate::rebuild::tool_errors::{ensure_tool_succeeded, mariabackup_failure_cause};
+use crate::rebuild::tool_errors::{ensure_tool_succeeded, logged_tool_error, mariabackup_failure_cause};
 use crate::repository::manifest::BackupManifest;
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
 use crate::sandbox::Sandbox;
@@ -210,7 +210,9 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, data: &Pre
     }
     let status = context.wait_for_tool(&mut unpacker, "mbstream")?;
     ensure_tool_succeeded("mbstream", status, &log_path)?;
-    copied
+    // mbstream exits with 0 if it cannot create a file.
+    ensure!(copied.is_ok(), "{MbstreamExited}: {}", logged_tool_error("mbstream", &log_path));
+    Ok(())
 }
 
 fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, data: &Path) -> Result<()> {

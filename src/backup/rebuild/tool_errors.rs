@@ -17,12 +17,13 @@ const MAX_LOG_BYTES: u64 = 1 << 20;
 /// Fails with the first line of the tool's log unless `status` is a success. For tools that log nothing but errors,
 /// such as `mbstream` and `mariadb-dump`.
 pub(crate) fn ensure_tool_succeeded(tool: &str, status: ExitStatus, log_path: &Path) -> Result<()> {
-    ensure!(
-        status.success(),
-        "{tool} ended with {status}: {}",
-        first_tool_error(tool, &String::from_utf8_lossy(&read_log_start(log_path)))
-    );
+    ensure!(status.success(), "{tool} ended with {status}: {}", logged_tool_error(tool, log_path));
     Ok(())
+}
+
+/// Returns the first error in the log of a tool that logs nothing but errors.
+pub(crate) fn logged_tool_error(tool: &str, log_path: &Path) -> String {
+    first_tool_error(tool, &String::from_utf8_lossy(&read_log_start(log_path))).to_owned()
 }
 
 fn first_tool_error<'a>(tool: &str, log: &'a str) -> &'a str {

@@ -29,6 +29,17 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     raise e.exception("#{e.message}\n#{replica_status}")
   end
 
+  # Retries, because a scheduled task excludes these commands.
+  def take_and_verify_replica_backup
+    result = nil
+    wait('a backup that can be verified', 180) do
+      result = replica.exec(0, 'sh', '-c', 'galera-ctl backup take && galera-ctl backup verify', limit: 240)
+      result.ok?
+    end
+  rescue Lab::Error => e
+    raise e.exception("#{e.message}\n#{result&.out}#{result&.err}")
+  end
+
   # Each lab has its own network. This makes the source's host name lead from the replica to a proxy of the source.
   def link_sites
     forward = save('forward', "exec ip netns exec #{lab.client_namespace} socat - TCP:#{lab.address('proxy/0')}:3306")
@@ -154,8 +165,6 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     replica.deploy(ops: replica.ops[..-3])
     on_replica('galera-ctl switchover mysql/2')
     on_replica('galera-ctl check-data')
-    wait('a backup that can be verified', 180) do
-      replica.exec(0, 'sh', '-c', 'galera-ctl backup take && galera-ctl backup verify', limit: 240).ok?
-    end
+    take_and_verify_replica_backup
   end
 end

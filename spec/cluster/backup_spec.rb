@@ -163,6 +163,17 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_success(backup(2, 'verify'))
   end
 
+  it 'takes a correct backup soon after the system tables were optimized' do
+    last_aria_checkpoint = -> { expect_success(lab.exec(2, 'cksum', data_path(2, 'aria_log_control'))).out }
+    rows(2, 'CREATE PROCEDURE ledger.brief() DO 1; DROP PROCEDURE ledger.brief')
+    # Setting the interval takes a checkpoint, so the next one is 30 s away.
+    rows(2, 'SET GLOBAL aria_checkpoint_interval = 30')
+    before = last_aria_checkpoint.call
+    rows(2, 'OPTIMIZE TABLE mysql.proc, mysql.time_zone_leap_second')
+    wait('an Aria checkpoint', 60) { last_aria_checkpoint.call != before }
+    expect_success(backup(2, 'verify', take_backup(2)))
+  end
+
   it 'refuses to back up a member whose SST omitted a table', :gate do
     log_line = 'InnoDB: Tablespace 12 was not found at ./ledger/gone.ibd when restoring a (partial?) backup.'
     lab.exec(2, 'sh', '-c', 'cat >"$0"; chown vcap "$0"', data_path(2, 'mariabackup.prepare.log'), stdin: log_line)

@@ -9,16 +9,18 @@ class Client {
 
         for (var input = new Scanner(System.in); input.hasNextLine(); ) {
             var sql = input.nextLine();
+            // Closing the connection can still fail, and each statement must get exactly one answer.
+            var answer = "ok";
             try (var connection = pool.getConnection(); var statement = connection.createStatement()) {
                 connection.setAutoCommit(false);
                 statement.execute(sql);
                 System.out.print("committing ");
                 connection.commit();
-                System.out.println("ok");
             } catch (SQLException error) {
                 var kind = isDisconnect.test(error) ? "disconnect" : error.getErrorCode();
-                System.out.println((kind + " " + error + " " + error.getCause()).replace('\n', ' '));
+                answer = (kind + " " + error + " " + error.getCause()).replace('\n', ' ');
             }
+            System.out.println(answer);
         }
     }
 }

@@ -171,6 +171,22 @@ mod tests {
     }
 
     #[test]
+    fn only_files_of_a_database_may_be_replaced() {
+        use super::MbstreamChunkKind::*;
+        let rows = [
+            (0, Payload, "mysql/index_stats.MAI", REWRITE_FLAG, "data"),
+            (0, EndOfFile, "mysql/index_stats.MAD", REWRITE_FLAG, "an empty file"),
+            (REWRITE_FLAG, Payload, "a/t.frm", REWRITE_FLAG, "already flagged"),
+            (1, Payload, "a/t.frm", 1 | REWRITE_FLAG, "other flags are kept"),
+            (0, Payload, "ibdata1", 0, "outside a database"),
+            (0, Remove, "a/t.MYD", 0, "creates no file"),
+        ];
+        check_all_rows(rows, |(flags, kind, path, expected, case)| {
+            assert_eq!(repair_flags(flags, kind, path), expected, "{case}");
+        });
+    }
+
+    #[test]
     fn chunk_kind_is_parsed_from_type_byte() {
         use super::MbstreamChunkKind::*;
         assert_eq!(b"PSERDx".map(MbstreamChunkKind::from_byte), [Payload, Seek, EndOfFile, Rename, Remove, Payload]);

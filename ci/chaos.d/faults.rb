@@ -120,10 +120,19 @@ module Chaos
 
     # Runs one of Lab::Stalls. Those that need a second member write through the one before the target.
     def during_stall(item, &block)
-      indexes = [item.on.first]
-      indexes << (item.on.first - 1) if %w[applier_deadlock small_mtu].include?(item.how)
-      members = indexes.map { |i| member_name(i) }
-      Lab::Stalls.new(@lab, database: 'chaos').public_send(item.how, *members, &block)
+      stalls = Lab::Stalls.new(@lab, database: 'chaos')
+      target = member_name(item.on.first)
+      other = member_name(item.on.first - 1)
+      case item.how
+      when 'applier_deadlock', 'small_mtu' then stalls.public_send(item.how, target, other, &block)
+      when 'crash_rollback'
+        # On a busy machine the whole batch takes minutes, and the other faults would be over before the crash.
+        stalls.crash_rollback(target, seconds: 10) do |conflicting_write|
+          result = @lab.sql(other, conflicting_write)
+          result.ok? ? yield : raise(Lab::Error, result.to_s)
+        end
+      else stalls.public_send(item.how, target, &block)
+      end
     end
 
     # Limits mariadbd's address space to its current size plus `how` KiB, so that allocations fail.

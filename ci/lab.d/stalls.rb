@@ -64,13 +64,16 @@ class Lab
       clients&.each(&:join)
     end
 
-    # Crashes the member in a large transaction. Yields a statement that needs one of its rows.
-    def crash_rollback(member, rows: 300_000)
+    # Crashes the member in a large transaction, which stops growing at `rows` or after `seconds`. Yields a statement
+    # that needs one of its rows.
+    def crash_rollback(member, rows: 300_000, seconds: Float::INFINITY)
+      started = Time.now
       sql(member, "CREATE OR REPLACE TABLE #{@database}.batch (id INT PRIMARY KEY, v BIGINT, KEY (v))")
       with_session(member, 'BEGIN') do |batch|
         (1..rows).step(20_000) do |first|
           values = "SELECT seq, CRC32(seq) FROM #{@database}.seq_#{first}_to_#{first + 19_999}"
           batch.query_once("INSERT INTO #{@database}.batch #{values}") or raise Error, 'the batch failed'
+          break if Time.now - started > seconds
         end
         @lab.kill(member)
       end

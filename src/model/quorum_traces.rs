@@ -64,7 +64,11 @@ fn check_log(log: &str, name: &str, checked: &mut CheckedExchanges) {
     // The configuration number of the last primary component, if this node is still in it.
     let mut own_conf_id: Option<u32> = None;
     for exchange in log.split(EXCHANGE_START).skip(1) {
-        let Some(logged) = logged_result(exchange) else { continue };
+        let has_left = ["New COMPONENT: primary = no", "Starting MariaDB"].iter().any(|line| exchange.contains(line));
+        let Some(logged) = logged_result(exchange) else {
+            own_conf_id = own_conf_id.filter(|_| !has_left);
+            continue;
+        };
         let logged_conf_id: Option<Option<u32>> = field(exchange, "conf_id").map(|number| number.parse().ok());
         let states: Vec<StateMessage> = exchange.split("\tVersion ").skip(1).filter_map(parse_state_message).collect();
         let representative = select_representative(&states).map(|index| states[index]);
@@ -80,7 +84,6 @@ fn check_log(log: &str, name: &str, checked: &mut CheckedExchanges) {
             assert_eq!(logged_conf_id, Some(own), "{name}: {}", exchange.lines().next().unwrap_or_default());
             checked.inherited += 1;
         }
-        let has_left = ["New COMPONENT: primary = no", "Starting MariaDB"].iter().any(|line| exchange.contains(line));
         let is_primary = logged != QuorumResult::Failed && !has_left;
         // Galera logs the number that it continues from, and adds one for the new view.
         own_conf_id = logged_conf_id.filter(|_| is_primary).map(|previous| previous.map_or(0, |number| number + 1));

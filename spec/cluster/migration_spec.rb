@@ -68,6 +68,8 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
     # The other member has the same data.
     expect(rows(0, "SET wsrep_sync_wait = 1; #{queries}"))
       .to eq(results.lines.grep_v(/\Aname\t/).map { |line| line.chomp.split("\t") })
+    accounts = 'SET wsrep_sync_wait = 1; SELECT user, host FROM mysql.user ORDER BY user, host'
+    expect(rows(0, accounts)).to eq(rows(1, accounts))
   end
 
   { 'pxc-release' => Lab::SourceServers::MYSQL.keys, 'cf-mysql-release' => [Lab::SourceServers::MARIADB] }.to_a

@@ -33,7 +33,12 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     @lab&.down
   end
 
-  def backup_names = store.keys.filter_map { |key| key[%r{full/(.*)/backup.json}, 1] }
+  # Oldest first. The names do not sort that way, because an example sets the clock of mysql/1 ahead.
+  def backup_names
+    manifests = store.keys.grep(%r{full/.*/backup.json}).map { |key| JSON.parse(store.get(key)).fetch('content') }
+    manifests.sort_by { |manifest| manifest.fetch('sequence_number') }.map { |manifest| manifest.fetch('name') }
+  end
+
   def segments = store.keys.grep(%r{/logs/})
 
   def wait_idle

@@ -82,7 +82,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
     let (_, _) = (plan_bootstrap(cluster, peers), expected_joiners(cluster, peers));
     let (_, _, _) = (
         select_donors(None, peers),
-        members_ready_for_pc_recovery(peers),
+        members_ready_for_pc_recovery(cluster, peers),
         decide_arbitrator_action(cluster, peers, None).to_string(),
     );
     for fence in [FenceCheck::RequireFencedBy(FENCE_OPERATION_ID)] {
@@ -117,7 +117,7 @@ fn run_member_rules(
 ) {
     let others: Vec<PeerStatus> = peers.iter().filter(|v| v.member.name != me.name).cloned().collect();
     let policy = HealthPolicy { available_when_donor: false, available_when_read_only: true };
-    let _ = (evaluate_health(own, policy).to_string(), monit_status(own), check_pc_recovery(own, &others));
+    let _ = (evaluate_health(own, policy).to_string(), monit_status(own), check_pc_recovery(cluster, own, &others));
     for auto in [AutoRecovery::Provable, AutoRecovery::Errand] {
         let _ = decide_start(cluster, auto, me, own, &others).to_string();
     }

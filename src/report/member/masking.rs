@@ -126,31 +126,39 @@ impl SecretMasker {
     /// `//user:value@`.
     fn mask_named_values(&self, line: &str, to_end_of_line: bool) -> String {
         let mut out = String::with_capacity(line.len());
-        let mut rest = line;
-        while !rest.is_empty() {
-            let end = rest.find(|c: char| !is_name_char(c)).unwrap_or(rest.len());
-            let (word, after) = rest.split_at(end);
-            out.push_str(word);
-            rest = after;
-            let value = if is_secret_name(word) {
-                assigned_value_range(after).or_else(|| parenthesized_value_range(after))
-            } else {
-                identified_by_range(word, after).or_else(|| url_password_range(after))
-            };
-            if let Some((from, to)) = value {
-                let to = if to_end_of_line && is_secret_name(word) { after.len() } else { to };
-                out.push_str(after.get(..from).unwrap_or_default());
-                if to > from {
-                    out.push_str(MASK);
-                }
-                rest = after.get(to..).unwrap_or_default();
-            } else if let Some(c) = after.chars().next() {
-                out.push(c);
-                rest = after.get(c.len_utf8()..).unwrap_or_default();
+        let mut ranges = secret_ranges(line, to_end_of_line);
+        ranges.sort_unstable();
+        let mut masked_to = 0;
+        for (from, to) in ranges {
+            // Ranges that overlap or touch share one mask.
+            if from > masked_to {
+                out.push_str(line.get(masked_to..from).unwrap_or_default());
+                out.push_str(MASK);
             }
+            masked_to = masked_to.max(to);
         }
-        out
+        out + line.get(masked_to..).unwrap_or_default()
     }
+}
+
+/// Returns the byte ranges of the secret values in `line`. They can overlap, because what looks like a value may be
+/// the name of the next secret, as in `auth: password: value`.
+fn secret_ranges(line: &str, to_end_of_line: bool) -> Vec<(usize, usize)> {
+    let mut ranges = Vec::new();
+    let mut word_start = 0;
+    for (word_end, separator) in line.match_indices(|c| !is_name_char(c)) {
+        let word = line.get(word_start..word_end).unwrap_or_default();
+        let after = line.get(word_end..).unwrap_or_default();
+        let value = if is_secret_name(word) {
+            let value = assigned_value_range(after).or_else(|| parenthesized_value_range(after));
+            value.map(|(from, to)| (from, if to_end_of_line { after.len() } else { to }))
+        } else {
+            identified_by_range(word, after).or_else(|| url_password_range(after))
+        };
+        ranges.extend(value.filter(|(from, to)| to > from).map(|(from, to)| (word_end + from, word_end + to)));
+        word_start = word_end + separator.len();
+    }
+    ranges
 }
 
 fn is_name_char(c: char) -> bool {
@@ -321,6 +329,10 @@ mod tests {
                 "see http://me:(masked)@host/x and tcp://10.0.0.1:4567",
             ),
             ("x known-value\"1 y known-value\\\"1", "x (masked) y (masked)"),
+            (r#"sent as "password": "p1" x"#, "sent as (masked): (masked) x"),
+            (r#"by password": "p1" x"#, "by password(masked) x"),
+            ("auth: password: p1 x", "auth: (masked) (masked) x"),
+            ("password='token=p1 p2' x", "password=(masked) x"),
             ("Master_Password: 'a b' and more", "Master_Password: (masked) and more"),
             ("WSREP: Member 0.0 (mysql/0) synced with group.", "WSREP: Member 0.0 (mysql/0) synced with group."),
             ("view: 746e46f3-8f76-11e7-9c1c-a220eabab4ba:7 tiny", "view: 746e46f3-8f76-11e7-9c1c-a220eabab4ba:7 tiny"),

@@ -54,7 +54,9 @@ fn check_error(error: &ConfigError) {
 fn reveals_password(detail: &str) -> bool {
     let (key, message) = detail.split_once(": ").unwrap_or(("", detail));
     let has_value = message.contains(SECRET) || (message.starts_with("invalid type: ") && message.contains('`'));
-    has_value && (key.ends_with("password") || key.contains("YAML"))
+    // The fuzzer also copies `SECRET` into field names. The error for an unknown field quotes its name, and no value.
+    let is_password = key.ends_with("password") && !message.contains("unknown field `");
+    has_value && (is_password || key.contains("YAML"))
 }
 
 fn check_member(config: &MemberConfig) {

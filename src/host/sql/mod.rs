@@ -125,6 +125,9 @@ fn connect_with_read_timeout(socket: &Path, user: &str, read_timeout: Duration) 
         let mut hung = hung_sockets();
         match connected.try_recv() {
             Ok(connected) => connected,
+            // The server may have accepted this connection, and then left only this login unanswered. Marking the socket
+            // would keep the whole process away from a healthy server until the long timeout expires.
+            Err(_) if read_timeout > SQL_IO_TIMEOUT => Err(timed_out()),
             Err(_) => {
                 caller_waiting.store(false, Ordering::Relaxed);
                 hung.push(socket.to_owned());
@@ -557,6 +560,20 @@ mod tests {
             std::thread::yield_now();
         }
         assert!(matches!(probe_server(&path, "x").0, SqlProbe::Closed { .. }));
+    }
+
+    #[test]
+    fn unanswered_login_does_not_block_later_connections() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("mysqld.sock");
+        let listener = std::os::unix::net::UnixListener::bind(&path).unwrap();
+        let error = connect_with_timeout(&path, "x", Duration::from_secs(3600)).unwrap_err();
+        assert_eq!(classify_error(&error), SqlProbe::TimedOut);
+        let _unanswered = listener.accept().unwrap();
+
+        probe_server(&path, "x");
+        listener.set_nonblocking(true).unwrap();
+        assert!(listener.accept().is_ok(), "the probe must reach the server");
     }
 
     #[test]

@@ -336,19 +336,30 @@ RSpec.describe 'the fault matrix', type: :cluster do
 
     # Covers: H17
     cell 'the agent of the writer hangs during a handover', outcome: :service, cause: nil do |checks|
-      server, blocker = lab.mariadbd(writer),
-                        connect(writer).tap { |it| it.query('BEGIN', "INSERT INTO ledger.entries VALUES ('open')") }
+      server = lab.mariadbd(writer)
+      wait('the agent to be suspended before it has handed over') do
+        try_hung_handover do
+          checks.call
+          wait('the watchdog to kill the agent') { log(writer, Lab::LogTail::AGENT).include?('watchdog.killed') }
+        end
+      end
+      expect(lab.mariadbd(writer)).to eq(server)
+    end
+
+    # Yields while the writer's agent is suspended in the part of a handover in which the proxies hold new clients. That
+    # part lasts one second. Returns nil without yielding if the signal came too late, as it can on a busy machine.
+    def try_hung_handover
+      wait('the role to return') { current_writer == writer || ctl(observer, 'switchover', writer).ok? }
+      blocker = connect(writer).tap { |it| it.query('BEGIN', "INSERT INTO ledger.entries VALUES ('open')") }
       switchover = Thread.new { ctl(observer, 'switchover', '--wait', '1s', limit: 200) }
-      wait_on_agent(writer) { |status| status['phase'] == 'closing' }
-      faults.hung_process(writer, 'galera-agent', &checks)
-      expect([log(writer, Lab::LogTail::AGENT).lines.grep(/watchdog\.killed/).size, lab.mariadbd(writer)])
-        .to match([be_positive, server])
+      Lab.wait('the handover', 60, pause: 0) { %w[closing closed].include?(writer_status(writer)['phase']) }
+      faults.hung_process(writer, 'galera-agent') do
+        yield if lab.persistent_client(writer).query('SELECT @@read_only') == ['0']
+      end
     ensure
       blocker&.close
       switchover&.join
     end
-
-    def wait_on_agent(member) = Lab.wait('the handover', 60, pause: 0) { yield writer_status(member) }
 
     cell 'all agents are stopped, and the proxies reload', outcome: :service, cause: /no agent is running/,
          step: /bosh instances/, step_on: :nowhere do |checks|

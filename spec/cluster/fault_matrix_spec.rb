@@ -402,10 +402,12 @@ RSpec.describe 'the fault matrix', type: :cluster do
       end.not_to(change(&haproxies))
     end
 
-    cell('HAProxy hangs on one proxy', outcome: :same_writer, cause: nil) do |checks|
+    cell 'HAProxy hangs on one proxy while its clients hold locks', outcome: :same_writer, cause: nil do |checks|
+      connect('proxy/1').query('BEGIN', 'SELECT id FROM ledger.shared FOR UPDATE')
       faults.hung_process('proxy/1', 'haproxy') do
         expect(lab.exec('proxy/1', '/var/vcap/jobs/proxy/bin/dns/healthy')).not_to be_ok
         checks.call
+        wait('the proxy to serve again') { served_by('proxy/1') == writer }
       end
     end
   end

@@ -3,7 +3,7 @@
 //! HAProxy runs in master-worker mode: the master keeps its PID across reloads, and the workers exit with it.
 
 use std::fs::{File, OpenOptions};
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::process::Stdio;
 use std::time::Duration;
@@ -74,6 +74,11 @@ pub fn send_command(config: &ProxyConfig, command: &str) -> Result<String> {
         Ok(response)
     };
     exchange().with_context(|| format!("could not send `{command}` to HAProxy"))
+}
+
+/// Returns whether a command failed because the admin socket is open, but HAProxy did not answer in time.
+pub fn is_timeout(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
 /// Queries HAProxy for the state and session count of each server.

@@ -45,6 +45,10 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
     Ok(format!("HAProxy exited after {} s", started_at.elapsed().as_secs()))
 }
 
+pub fn is_draining(config: &ProxyConfig) -> bool {
+    matches!(try_lock_run_dir(config, FlockArg::LockSharedNonblock), Ok(None))
+}
+
 /// Waits for any running reload, and blocks further ones until the guard is dropped. A reload during a drain would
 /// start a worker that reopens the ports, and its clients would then be disconnected.
 fn block_reloads(config: &ProxyConfig) -> Result<Flock<File>> {

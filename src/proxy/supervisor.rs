@@ -25,6 +25,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after which the main loop counts as hung. Longer than its requests to HAProxy, and than a stop of HAProxy.
 const HANG_TIMEOUT: Duration = Duration::from_secs(12);
+/// Number of successive polls that must time out before HAProxy counts as hung, which takes about 25 seconds. Polls are
+/// counted instead of time, so a pause of the VM does not count.
+const MAX_UNANSWERED_POLLS: u32 = 6;
 
 enum ProxyEvent {
     Terminate,
@@ -70,6 +73,13 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
             log::error("proxy.haproxy_exited", &[("pid", &master.pid), ("log", &"haproxy.err.log")]);
             return Ok(ProgramExit::Failed);
         }
+        // The kernel keeps the connections of a hung HAProxy alive, so its clients' locks would block the clients of
+        // every proxy. A drain has its own timeout.
+        if monitor.unanswered_polls >= MAX_UNANSWERED_POLLS && !lifecycle::is_draining(config) {
+            kill_haproxy(master)?;
+            log::error("proxy.haproxy_hung", &[("pid", &master.pid)]);
+            return Ok(ProgramExit::Failed);
+        }
         monitor.poll();
     }
 }
@@ -80,13 +90,22 @@ pub fn stop_haproxy(master: ProcessHandle) -> Result<ProgramExit> {
     master.send_signal(Signal::SIGTERM)?;
     if !wait_for_exit(master, STOP_TIMEOUT) {
         log::warn("proxy.killed", &[("pid", &master.pid), ("after_seconds", &STOP_TIMEOUT.as_secs())]);
-        // The workers exit with the master.
-        master.send_signal(Signal::SIGKILL)?;
-        if !wait_for_exit(master, STOP_TIMEOUT) {
-            bail!("HAProxy (process {}) did not exit, even after SIGKILL", master.pid);
-        }
+        kill_haproxy(master)?;
     }
     Ok(ProgramExit::Done)
+}
+
+/// Kills the master and its workers. A hung worker would not notice that the master has exited.
+fn kill_haproxy(master: ProcessHandle) -> Result<()> {
+    let mut processes = master.children();
+    processes.push(master);
+    processes.iter().try_for_each(|process| process.send_signal(Signal::SIGKILL))?;
+    for process in processes {
+        if !wait_for_exit(process, STOP_TIMEOUT) {
+            bail!("HAProxy (process {}) did not exit, even after SIGKILL", process.pid);
+        }
+    }
+    Ok(())
 }
 
 /// Waits for `process` to exit. Returns `false` on timeout.
@@ -120,6 +139,7 @@ struct HaproxyMonitor<'a> {
     saturated_frontends: Vec<String>,
     saturation_checked_at: Instant,
     has_failed: bool,
+    unanswered_polls: u32,
 }
 
 impl<'a> HaproxyMonitor<'a> {
@@ -140,6 +160,7 @@ impl<'a> HaproxyMonitor<'a> {
             saturated_frontends: Vec::new(),
             saturation_checked_at: Instant::now(),
             has_failed: false,
+            unanswered_polls: 0,
         })
     }
 
@@ -150,6 +171,8 @@ impl<'a> HaproxyMonitor<'a> {
             log::warn("proxy.poll_failed", &[("reason", &format!("{e:#}"))]);
         }
         self.has_failed = result.is_err();
+        let is_unanswered = result.as_ref().is_err_and(haproxy::is_timeout);
+        self.unanswered_polls = if is_unanswered { self.unanswered_polls.saturating_add(1) } else { 0 };
         self.log_saturation_changes();
     }
 

@@ -150,6 +150,7 @@ Proxy:
   proxy.full: A port reached its connection limit. New clients are rejected.
   proxy.full_cleared: A port is below its connection limit again.
   proxy.haproxy_exited: HAProxy exited unexpectedly. monit restarts the proxy.
+  proxy.haproxy_hung: HAProxy had stopped answering, and was killed, which released the locks of its clients. monit restarts the proxy. If this repeats, check the VM's CPU and swap.
   proxy.killed: HAProxy did not stop in time and was killed.
   proxy.no_writer: The proxy reaches no writer. It rejects clients and fails its health check.
   proxy.poll_failed: HAProxy's admin socket did not respond. This event is expected for a short time while HAProxy starts or reloads.

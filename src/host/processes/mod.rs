@@ -45,6 +45,10 @@ impl ProcessHandle {
         ProcessHandle::from_pid(self.pid) == Some(*self)
     }
 
+    pub fn children(&self) -> Vec<ProcessHandle> {
+        all_pids().filter(|pid| parent_pid(*pid) == Some(self.pid)).filter_map(ProcessHandle::from_pid).collect()
+    }
+
     /// Returns whether any thread of the process is in uninterruptible sleep.
     pub fn is_waiting_for_disk(&self) -> bool {
         let threads = fs::read_dir(format!("/proc/{}/task", self.pid)).into_iter().flatten().flatten();

@@ -337,14 +337,17 @@ RSpec.describe 'the fault matrix', type: :cluster do
     # Covers: H17
     cell 'the agent of the writer hangs during a handover', outcome: :service, cause: nil do |checks|
       server = lab.mariadbd(writer)
+      earlier_kills = watchdog_kills
       wait('the agent to be suspended before it has handed over') do
         try_hung_handover do
           checks.call
-          wait('the watchdog to kill the agent') { log(writer, Lab::LogTail::AGENT).include?('watchdog.killed') }
+          wait('the watchdog to kill the agent') { watchdog_kills > earlier_kills }
         end
       end
       expect(lab.mariadbd(writer)).to eq(server)
     end
+
+    def watchdog_kills = log(writer, Lab::LogTail::AGENT).scan('watchdog.killed').size
 
     # Yields while the writer's agent is suspended in the part of a handover in which the proxies hold new clients. That
     # part lasts one second. Returns nil without yielding if the signal came too late, as it can on a busy machine.

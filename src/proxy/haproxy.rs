@@ -1,6 +1,7 @@
 //! Starts HAProxy and talks to its admin socket.
 //!
-//! HAProxy runs in master-worker mode: the master keeps its PID across reloads, and the workers exit with it.
+//! HAProxy runs in master-worker mode: the master keeps its PID across reloads, and the workers exit with it unless
+//! they hang.
 
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Write};

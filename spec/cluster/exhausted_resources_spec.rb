@@ -7,7 +7,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   include BackupHelpers
   # A mariadbd that waits for disk space does not exit after SIGTERM. The short drain timeout has it killed sooner.
   # The gcache holds all that the examples write, because a disk has no room for an overflow page of 128 MiB.
-  properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20,
+  properties = { 'binlog.max_disk_percent' => 5, 'max_connections' => 20,
                  'stall_timeout_overrides.drain' => '20s',
                  'drain.grace' => '1s', 'stalled_member_timeout' => 'never', 'gcache_size' => '32M',
                  'stall_timeout_overrides.join' => "#{30 * Lab::TIMEOUT_FACTOR}s",

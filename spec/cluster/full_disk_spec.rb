@@ -6,7 +6,7 @@ require_relative 'support/writer_helpers'
 
 RSpec.describe 'the reserve on a full disk', type: :cluster do
   include WriterHelpers
-  properties = { 'mariadb.binlog.enabled' => true, 'mariadb.gcache_size' => '64M', 'proxy.drain.delay' => '0s' }
+  properties = { 'mariadb.gcache_size' => '64M', 'proxy.drain.delay' => '0s' }
   ClusterSpec.with_lab(self, 'reserve', ops: ClusterSpec::DEFAULT, disk: 600,
                        properties: ClusterSpec::CLIENT_PROPERTIES.merge(properties))
 

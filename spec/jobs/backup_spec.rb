@@ -43,7 +43,7 @@ RSpec.describe 'job backup', type: :rendering do
       text = File.read(File.join(RELEASE_DIR, "templates/backup-#{back_end}.yml"))
       ops = YAML.safe_load(text.gsub(/\(\(backup_(\w+)\)\)/) { variables.fetch(Regexp.last_match(1), 'name').to_json })
       properties = ops.to_h { |op| [op['path'][%r{name=backup/properties/(\w+)}, 1], op['value']] }
-      binlogs = links(mariadb: { 'binlog' => { 'enabled' => true, 'gtid_mode' => true } })
+      binlogs = links(mariadb: { 'binlog' => { 'gtid_mode' => true } })
       expect do
         render('backup', 'validation/backup',
                properties: properties.merge(Rendering::BACKUP_KEY, 'archive_binlogs' => true), links: binlogs)

@@ -19,7 +19,7 @@ RSpec.describe 'job mariadb', type: :rendering do
 
   it 'renders a my.cnf that matches the golden file with all features enabled' do
     pem = { 'ca' => 'CA', 'certificate' => 'CERT', 'private_key' => 'KEY' }
-    all = { 'tls' => { 'replication' => pem, 'server' => pem, 'required' => true }, 'binlog' => { 'enabled' => true },
+    all = { 'tls' => { 'replication' => pem, 'server' => pem, 'required' => true },
             'provider_options' => { 'gcs.fc_limit' => 128 },
             'additional_my_cnf' => { 'mysqld' => { 'max_allowed_packet' => '256M' } } }
     expect_golden(my_cnf(all), 'my-everything.cnf')

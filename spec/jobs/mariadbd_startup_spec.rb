@@ -90,17 +90,16 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
     result, log = bootstrap_and_query(small, status_query)
     expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'WSREP_CLUSTER_STATUS' => 'Primary',
                               'WSREP_NODE_NAME' => 'mysql-0',
-                              'INNODB_FLUSH_LOG_AT_TRX_COMMIT' => '1', 'LOG_BIN' => 'OFF',
+                              'INNODB_FLUSH_LOG_AT_TRX_COMMIT' => '1', 'LOG_BIN' => 'ON',
                               'HAVE_SSL' => 'DISABLED'), log
     expect(result['WSREP_PROVIDER_OPTIONS'])
       .to include('gcache.size = 8M', 'pc.recovery = true', 'pc.weight = 1', 'pc.ignore_sb = false')
     expect(log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)).to eq([])
   end
 
-  it 'accepts every option and reaches Synced with TLS, a binary log and special characters' do
+  it 'accepts every option and reaches Synced with TLS and special characters' do
     result, log = bootstrap_and_query(small.merge('tls' => { 'replication' => pem('replication'),
                                                              'server' => pem('server'), 'required' => true },
-                                                  'binlog' => { 'enabled' => true },
                                                   'cluster_name' => %q(it's "1" \\ # ;),
                                                   'provider_options' => { 'gcs.fc_limit' => 77 },
                                                   'additional_my_cnf' => {
@@ -108,7 +107,7 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
                                                                   'init_connect' => %q(SET @a = "x # \\\\ y") }
                                                   }), status_query)
     expect(result).to include('WSREP_LOCAL_STATE_COMMENT' => 'Synced', 'HAVE_SSL' => 'YES',
-                              'REQUIRE_SECURE_TRANSPORT' => 'ON', 'LOG_BIN' => 'ON',
+                              'REQUIRE_SECURE_TRANSPORT' => 'ON',
                               'WSREP_CLUSTER_NAME' => %q(it's "1" \\\\ # ;),
                               'INIT_CONNECT' => %q(SET @a = "x # \\\\\\\\ y")), log
     expect(result['WSREP_PROVIDER_OPTIONS']).to include('gcs.fc_limit = 77', 'socket.ssl = YES')

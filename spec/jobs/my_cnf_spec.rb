@@ -55,9 +55,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       'max_open_files' => [100_000, 'open_files_limit' => '100000'],
       'character_set_server' => ['latin1', 'character_set_server' => 'latin1'],
       'collation_server' => ['latin1_swedish_ci', 'collation_server' => 'latin1_swedish_ci'],
-      'binlog.enabled' => [
-        true, 'log_bin' => 'mysql-bin', 'log_slave_updates' => 'ON', 'sync_binlog' => '1', 'expire_logs_days' => '7'
-      ],
+      'binlog.expire_days' => [3, 'expire_logs_days' => '3'],
       'audit_log.enabled' => [true,
                               'server_audit_logging' => 'ON', 'server_audit_events' => 'QUERY_DDL,QUERY_DCL',
                               'server_audit_excl_users' => 'vcap',
@@ -69,11 +67,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
         expect(mysqld(nested(property, value)).values_at(*expected.keys)).to eq(expected.values)
         expect(expected.keys.select { |name| defaults[name] == expected[name] }).to eq([])
       end
-    end
-
-    it 'binlog.expire_days applies only if the binary log is enabled' do
-      expect(mysqld({ 'binlog' => { 'enabled' => true, 'expire_days' => 3 } })['expire_logs_days']).to eq('3')
-      expect(mysqld({ 'binlog' => { 'expire_days' => 3 } })).not_to include('expire_logs_days', 'log_bin')
     end
 
     it 'audit_log.* apply if the audit log is enabled' do

@@ -18,9 +18,6 @@ RSpec.describe 'properties', type: :rendering do
     if property.start_with?('stats.tls.')
       next { 'stats' => { 'password' => 'x', 'tls' => { 'certificate' => 'C', 'private_key' => 'K' } } }
     end
-    if %w[binlog.expire_days binlog.gtid_mode binlog.max_disk_percent].include?(property)
-      next { 'binlog' => { 'enabled' => true } }
-    end
     next { 's3' => { 'bucket' => 'b' } } if property.start_with?('s3.')
     next { 'azure' => { 'container' => 'b' } } if property.start_with?('azure.')
     if property.start_with?('audit_log.') && property != 'audit_log.enabled'

@@ -96,8 +96,12 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'engine_config.max_connections' => 900 }, /\Aengine_config: is a pxc-release property/],
       [{ 'provider_options' => { 'evs.suspect_timeout' => '5s' } },
        /\Aprovider_options.evs.suspect_timeout: expected an ISO 8601 duration/],
-      [{ 'additional_my_cnf' => { 'mysqld' => { 'log-bin' => 'x' } } },
-       /sets log_bin itself. Use the property binlog.enabled/],
+      *%w[log-bin skip-log-bin loose_disable_log_bin log_slave_updates log-slave-up].map do |name|
+        [mysqld.(name => 'OFF'), /#{name}: must not be set: every member needs its complete binary log/]
+      end,
+      *%w[binlog_do_db binlog-ignore-db loose-binlog-ign].map do |name|
+        [mysqld.(name => 'shop'), /#{name}: must not be set: Galera would not replicate/]
+      end,
       [{ 'agent_timeout' => '0s' }, /\Aagent_timeout: expected a duration from 100ms/],
       [{ 'drain.grace' => 0 }, /\Adrain.grace: .* write 0s/],
       [{ 'stall_timeout' => '1h30m' }, /\Astall_timeout: expected a whole number with one unit/],
@@ -119,7 +123,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'cluster_name' => "a\nwsrep_on=OFF" }, /\Acluster_name: expected one line/],
       [{ 'cluster_name' => 'x' * 33 }, /\Acluster_name: expected one line of at most 32 bytes/],
       [{ 'cluster_name' => 7 }, /\Acluster_name: .* Put the value in quotes/],
-      [{ 'binlog.enabled' => 'no' }, /\Abinlog.enabled: expected true or false/],
+      [{ 'binlog.gtid_mode' => 'no' }, /\Abinlog.gtid_mode: expected true or false/],
       *%w[wsrep_sst_method loose-loose-wsrep-sst-method any.wsrep_sst_method ignore_db_dirs].map do |name|
         [mysqld.(name => 'x'), /\Aadditional_my_cnf.mysqld.#{name}: must not be set/]
       end,
@@ -257,7 +261,7 @@ RSpec.describe 'Property validation', type: :rendering do
     'backup' => [
       [{ 'schedule' => 'at night' }, /\Aschedule: expected a cron expression/],
       [{ 'archive_binlogs' => true, 's3.bucket' => 'b' },
-       /\Aarchive_binlogs: requires binlog.enabled and binlog.gtid_mode in job mariadb/],
+       /\Aarchive_binlogs: requires binlog.gtid_mode in job mariadb/],
       *[nil, 'top-secret'].map do |key|
         [{ 'authentication.key' => key }, /\Aauthentication.key: expected one line of at least 20 characters/]
       end,
@@ -349,9 +353,7 @@ RSpec.describe 'Property validation', type: :rendering do
   end
 
   it "rejects archive_binlogs unless the repository is outside the members' own disks" do
-    with_binlogs = links.tap do |all|
-      all['mariadb']['properties']['binlog'] = { 'enabled' => true, 'gtid_mode' => true }
-    end
+    with_binlogs = links(mariadb: { 'binlog' => { 'gtid_mode' => true } })
     check = ->(given) { errors('backup', { 'archive_binlogs' => true, **given }, links: with_binlogs) }
     local = [{}, { 'mounted_at' => '/' }, { 'mounted_at' => '/var/vcap/store/' },
              { 'directory' => '/var/vcap/data/backups', 'mounted_at' => '/var/vcap/data' }]

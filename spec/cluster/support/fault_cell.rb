@@ -65,10 +65,10 @@ module FaultCell
   USERS = { 'client' => 'secret', 'chaos' => Chaos::PASSWORD }.transform_values do |password|
     { 'role' => 'schema', 'databases' => %w[ledger chaos], 'password' => password }
   end
-  # Abandoned probes keep their sessions during a stall. Binary logs are one of the files that can fill a disk.
+  # Abandoned probes keep their sessions during a stall.
   PROPERTIES = { 'mariadb.seeded_databases' => %w[ledger chaos], 'mariadb.seeded_users' => USERS,
                  'mariadb.max_connections' => 150,
-                 'mariadb.binlog.enabled' => true, 'proxy.drain.delay' => '0s' }.freeze
+                 'proxy.drain.delay' => '0s' }.freeze
 
   attr_reader :writer, :standby, :observer, :probe
 

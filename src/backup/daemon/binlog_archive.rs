@@ -76,7 +76,7 @@ pub(crate) fn archive_pending_binlogs(
 
 fn require_local_binlog(server: &mut Conn) -> Result<BinlogFilesSnapshot> {
     BinlogFilesSnapshot::from_server(server)?
-        .context("the server's binlog is off or unusable: set binlog.enabled and binlog.gtid_mode in job mariadb")
+        .context("the server's binlog has no cluster-wide GTIDs: set binlog.gtid_mode in job mariadb")
 }
 
 fn archive_next_segment(

@@ -28,7 +28,7 @@ pub enum ReadOnlySubcommand {
     /// Refuse the applications' writes
     ///
     /// Open transactions are given time to finish, and all application sessions end once. The command returns when no
-    /// application can commit, and prints the final GTID if there are binary logs.
+    /// application can commit, and prints the final GTID.
     #[command(after_help = examples(&[("Stop writes for a cutover", "galera-ctl read-only on")]))]
     On,
     /// Accept the applications' writes again
@@ -49,9 +49,7 @@ impl ReadOnlySubcommand {
             return Ok(ProgramExit::Done);
         }
         print_line!("The cluster is read-only. Administrators and replication can still write.");
-        if let Some(line) = describe_final_gtid(config).context("could not read the final GTID; repeat the command")? {
-            print_line!("{line}");
-        }
+        print_line!("{}", describe_final_gtid(config).context("could not read the final GTID; repeat the command")?);
         Ok(ProgramExit::Done)
     }
 }
@@ -97,16 +95,16 @@ fn wait_for_writer(config: &MemberConfig, mode: ReadOnlyMode) -> Result<String> 
     )
 }
 
-/// Returns `None` without binary logs.
-fn describe_final_gtid(config: &MemberConfig) -> Result<Option<String>> {
-    let query = "SELECT @@gtid_binlog_pos, @@wsrep_gtid_mode, @@wsrep_gtid_domain_id FROM mariadb_galera.writer WHERE @@log_bin";
+fn describe_final_gtid(config: &MemberConfig) -> Result<String> {
+    // Reading a table makes the query wait for all earlier commits.
+    let query = "SELECT @@gtid_binlog_pos, @@wsrep_gtid_mode, @@wsrep_gtid_domain_id FROM mariadb_galera.writer";
     let row: Option<(String, bool, u32)> = connect(config)?.query_first(query).map_err(to_readable_error)?;
-    let Some((position, is_cluster_wide, domain_id)) = row else { return Ok(None) };
+    let (position, is_cluster_wide, domain_id) = row.context("this member has no writer record")?;
     if !is_cluster_wide {
-        return Ok(Some(format!("Final GTID, valid only on {}: {position}", config.instance)));
+        return Ok(format!("Final GTID, valid only on {}: {position}", config.instance));
     }
     let mut gtids = position.split(',').filter_map(|gtid| gtid.parse::<Gtid>().ok());
     let gtid =
         gtids.find(|gtid| gtid.domain_id == domain_id).context("the binary log has no replicated transaction")?;
-    Ok(Some(format!("Final GTID: {gtid}")))
+    Ok(format!("Final GTID: {gtid}"))
 }

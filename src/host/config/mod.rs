@@ -238,9 +238,8 @@ pub struct MariaDbConfig {
     pub data_dir: PathBuf,
     #[serde(default)]
     pub sizing: SizingConfig,
-    /// Share of the data directory's disk that binary logs may use; `None` if the server writes none.
-    #[serde(default)]
-    pub binlog_max_disk_percent: Option<u8>,
+    /// Share of the data directory's disk that binary logs may use.
+    pub binlog_max_disk_percent: u8,
     pub socket: PathBuf,
     pub error_log: PathBuf,
     pub port: u16,

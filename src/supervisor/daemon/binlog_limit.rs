@@ -17,15 +17,13 @@ use serde_json::json;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Spawns a thread that purges binary logs beyond `binlog.max_disk_percent` for the supervisor's lifetime, if the
-/// member writes binary logs.
+/// Spawns a thread that purges binary logs beyond `binlog.max_disk_percent` for the supervisor's lifetime.
 pub(super) fn spawn_binlog_purger(config: Arc<MemberConfig>) -> Result<()> {
-    let Some(percent) = config.mariadb.binlog_max_disk_percent else { return Ok(()) };
     let purge_loop = move || {
         let mut previous = Ok(None);
         loop {
             std::thread::sleep(CHECK_INTERVAL);
-            let result = enforce_limit(&config, percent).map_err(|e| format!("{e:#}"));
+            let result = enforce_limit(&config).map_err(|e| format!("{e:#}"));
             if result != previous {
                 log_result(&config, &result);
             }
@@ -35,10 +33,11 @@ pub(super) fn spawn_binlog_purger(config: Arc<MemberConfig>) -> Result<()> {
     std::thread::Builder::new().name("binlogs".into()).spawn(purge_loop).map(drop).context("could not watch binlogs")
 }
 
-/// Purges the binary logs that exceed `percent` of the disk, and returns the decision. Does nothing unless the member
+/// Purges the binary logs that exceed their share of the disk, and returns the decision. Does nothing unless the member
 /// is Synced.
-fn enforce_limit(config: &MemberConfig, percent: u8) -> Result<Option<BinlogPurge>> {
+fn enforce_limit(config: &MemberConfig) -> Result<Option<BinlogPurge>> {
     let server = &config.mariadb;
+    let percent = server.binlog_max_disk_percent;
     // `SHOW BINARY LOGS` would hang behind a commit that waits for disk space.
     let files = disk_usage::list_binlog_files(&server.data_dir);
     let space = disk_usage::observe_disk_space(&config.paths.state_dir);

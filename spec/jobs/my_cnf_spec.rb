@@ -43,6 +43,11 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     expect(provider('strict_reads' => true)).to include('repl.causal_read_timeout' => 'PT10S')
   end
 
+  it "keeps Galera's steps between generated IDs only if all members accept writes" do
+    settings = [links, links.except('proxy')].map { |it| parse_my_cnf(my_cnf(links: it)) }
+    expect(settings.map { |it| it['wsrep_auto_increment_control'] }).to eq(['OFF', nil])
+  end
+
   describe 'each property' do
     {
       'port' => [13_306, 'port' => '13306', 'wsrep_node_incoming_address' => '10.0.0.5:13306'],

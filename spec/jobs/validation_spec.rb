@@ -102,6 +102,9 @@ RSpec.describe 'Property validation', type: :rendering do
       *%w[binlog_do_db binlog-ignore-db loose-binlog-ign].map do |name|
         [mysqld.(name => 'shop'), /#{name}: must not be set: Galera would not replicate/]
       end,
+      *%w[wsrep_auto_increment_control auto-increment-increment auto_increment_offset].map do |name|
+        [mysqld.(name => 1), /#{name}: must not be set: applications rely on consecutive IDs/]
+      end,
       [{ 'agent_timeout' => '0s' }, /\Aagent_timeout: expected a duration from 100ms/],
       [{ 'drain.grace' => 0 }, /\Adrain.grace: .* write 0s/],
       [{ 'stall_timeout' => '1h30m' }, /\Astall_timeout: expected a whole number with one unit/],

@@ -27,7 +27,8 @@ RSpec.describe 'seeded users', type: :cluster do
 
   it 'have exactly the privileges of their role' do
     expect(sql_as('metrics', 'the first secret',
-                  'SELECT COUNT(*) > 0 FROM mysql.global_priv; SHOW PROCESSLIST; SHOW BINLOG STATUS').status).to eq(0)
+                  'SELECT COUNT(*) > 0 FROM mysql.global_priv; SHOW PROCESSLIST').status).to eq(0)
+    expect(sql_as('metrics', 'the first secret', 'SHOW BINLOG EVENTS').err).to include('ERROR 1227')
     expect(sql_as('metrics', 'the first secret', 'CREATE DATABASE mine').err).to include('ERROR 1044')
     expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'"))
       .to eq('2')

@@ -12,7 +12,9 @@ const GLOBAL: &str = "*.*";
 const ALL: &str = "ALL PRIVILEGES";
 const GRANT_OPTION: &str = "GRANT OPTION";
 /// Without `LOCK TABLES`, because a table lock on any member stops all writes.
-const READER: [&str; 5] = ["SELECT", "SHOW VIEW", "PROCESS", "BINLOG MONITOR", "SLAVE MONITOR"];
+const READER: [&str; 4] = ["SELECT", "SHOW VIEW", "PROCESS", "SLAVE MONITOR"];
+/// Each of these reads the binary log, which holds deleted rows and the text of statements.
+const BINLOG_ACCESS: [&str; 2] = ["BINLOG MONITOR", "REPLICATION SLAVE"];
 const SCHEMA: [&str; 15] = [
     "SELECT",
     "INSERT",
@@ -57,7 +59,7 @@ pub(super) fn grants_of_role(user: &SeedUser) -> Grants {
     match user.role {
         SeedUserRole::Minimal => Grants::new(),
         SeedUserRole::Reader => [(GLOBAL.to_owned(), to_set(&READER))].into(),
-        SeedUserRole::Replica => [(GLOBAL.to_owned(), to_set(&[&READER[..], &["REPLICATION SLAVE"]].concat()))].into(),
+        SeedUserRole::Replica => [(GLOBAL.to_owned(), to_set(&[&READER[..], &BINLOG_ACCESS].concat()))].into(),
         SeedUserRole::Admin => [(GLOBAL.to_owned(), to_set(&[ALL, GRANT_OPTION]))].into(),
         SeedUserRole::Schema => {
             let optional = user.may_create.iter().flat_map(|kind| match kind {
@@ -124,12 +126,12 @@ mod tests {
             (
                 "reader",
                 "GRANT SELECT, RELOAD ON *.* TO `a`@`%`",
-                &["REVOKE RELOAD ON *.*", "GRANT BINLOG MONITOR, PROCESS, SHOW VIEW, SLAVE MONITOR ON *.*"],
+                &["REVOKE RELOAD ON *.*", "GRANT PROCESS, SHOW VIEW, SLAVE MONITOR ON *.*"],
             ),
             (
                 "replica",
-                "GRANT SELECT, PROCESS, BINLOG MONITOR, SHOW VIEW, SLAVE MONITOR ON *.* TO `a`@`%`",
-                &["GRANT REPLICATION SLAVE ON *.*"],
+                "GRANT SELECT, PROCESS, SHOW VIEW, SLAVE MONITOR ON *.* TO `a`@`%`",
+                &["GRANT BINLOG MONITOR, REPLICATION SLAVE ON *.*"],
             ),
             (
                 "schema, databases: [x_y], may_create: [views]",

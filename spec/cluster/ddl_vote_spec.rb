@@ -63,7 +63,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
           lab.sql(member, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM ledger.large').ok?
         end
       end
-      fill = 'fallocate -l $(($(df -m --output=avail /var/vcap/store | tail -1) - 150))M /var/vcap/store/ballast'
+      fill = 'fallocate -l $(($(df -m --output=avail /var/vcap/store | tail -1) - 250))M /var/vcap/store/ballast'
       members.each { |member| expect(lab.exec(member, 'sh', '-c', fill)).to be_ok }
       yield 'ALTER TABLE ledger.large MODIFY id BIGINT'
     ensure

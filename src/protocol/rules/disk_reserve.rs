@@ -6,27 +6,35 @@
 
 use crate::types::observation::HostStatus;
 
+/// Size of the files to which Galera spills a write set of more than 4 MiB (`gu::Allocator`), in the data directory.
+const SPILL_FILE_BYTES: u64 = 64 << 20;
+/// The smallest amount of space that is worth reserving or freeing.
+const MIN_RESERVE_BYTES: u64 = 32 << 20;
+
 /// Free space below which the next large write fails or blocks.
-pub const MIN_FREE_BYTES: u64 = 32 << 20;
+///
+/// A write set spills its keys and its rows to separate files. If the one for the rows does not fit, MariaDB commits
+/// the transaction but replicates only a part of it (`wsrep_write_cache_inc`).
+pub const MIN_FREE_BYTES: u64 = 2 * SPILL_FILE_BYTES + MIN_RESERVE_BYTES;
 
 /// Returns the size of the reserve for a file system of `total_bytes`.
 pub fn reserve_bytes(total_bytes: u64) -> u64 {
-    (total_bytes / 50).clamp(MIN_FREE_BYTES, 4 << 30)
+    (total_bytes / 50).clamp(MIN_RESERVE_BYTES, 4 << 30)
 }
 
 /// Returns whether the disk has room for the reserve, which `is_allocated` or not. A released reserve comes back only
 /// once there is more space than when it was released.
 pub fn has_room_for_reserve(is_allocated: bool, free_bytes: u64, total_bytes: u64) -> bool {
     let reserve = reserve_bytes(total_bytes);
-    let margin = MIN_FREE_BYTES.max(reserve / 4);
-    free_bytes >= if is_allocated { margin } else { reserve + 2 * margin }
+    let (margin, hysteresis) = (MIN_FREE_BYTES.max(reserve / 4), MIN_RESERVE_BYTES.max(reserve / 4));
+    free_bytes >= if is_allocated { margin } else { reserve + margin + hysteresis }
 }
 
 /// Returns whether a restart of the server would free enough of a full disk to allocate the reserve again.
 pub fn would_restart_make_room(host: &HostStatus) -> bool {
     let freed = host.disk_usage.map_or(0, |usage| usage.bytes_freed_by_restart());
     let has_room = |(free, total): (u64, u64)| has_room_for_reserve(false, free.saturating_add(freed), total);
-    freed >= MIN_FREE_BYTES && host.free_bytes.zip(host.total_bytes).is_some_and(has_room)
+    freed >= MIN_RESERVE_BYTES && host.free_bytes.zip(host.total_bytes).is_some_and(has_room)
 }
 
 #[cfg(test)]
@@ -54,9 +62,12 @@ mod tests {
 
     #[test]
     fn releasing_the_reserve_does_not_make_room_for_it() {
-        let rows = [(true, 500, true), (true, 499, false), (false, 2999, false), (false, 3000, true)];
-        check_all_rows(rows, |(is_allocated, free_mib, expected): (_, u64, _)| {
-            assert_eq!(has_room_for_reserve(is_allocated, free_mib << 20, 100_000 << 20), expected);
-        });
+        let large = [(true, 500, true), (true, 499, false), (false, 2999, false), (false, 3000, true)];
+        let small = [(true, 160, true), (true, 159, false), (false, 223, false), (false, 224, true)];
+        for (total_mib, rows) in [(100_000_u64, large), (1000, small)] {
+            check_all_rows(rows, |(is_allocated, free_mib, expected): (_, u64, _)| {
+                assert_eq!(has_room_for_reserve(is_allocated, free_mib << 20, total_mib << 20), expected);
+            });
+        }
     }
 }

@@ -377,11 +377,11 @@ fn startup_failure_causes_are_distinguished() {
             "the supervisor has not inspected the data yet",
         ),
         (
-            free((32 << 20) - 1),
-            DiskFull(DiskFault::DatadirFull(DiskSpace { free_bytes: (32 << 20) - 1, usage: None }), None),
+            free((160 << 20) - 1),
+            DiskFull(DiskFault::DatadirFull(DiskSpace { free_bytes: (160 << 20) - 1, usage: None }), None),
             "free space just below the minimum",
         ),
-        (free(32 << 20), MemberDown(SupervisorPresence::Supervised("waits".into())), "free space at the minimum"),
+        (free(160 << 20), MemberDown(SupervisorPresence::Supervised("waits".into())), "free space at the minimum"),
     ]);
 }
 

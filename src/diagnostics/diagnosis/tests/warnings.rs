@@ -79,7 +79,7 @@ fn each_condition_raises_its_warning() {
             "shared storage (S19)",
         ),
         (
-            with(0, reachable(primary_of_three(0).with(|o| o.monitoring.host.free_bytes = Some(100 << 20)))),
+            with(0, reachable(primary_of_three(0).with(|o| o.monitoring.host.free_bytes = Some(300 << 20)))),
             Some(WarningCode::DiskNearlyFull),
             "little free disk space",
         ),

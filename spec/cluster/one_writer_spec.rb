@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative '../../ci/lab.d/resource_faults'
+require_relative '../../ci/lab.d/stalls'
 require_relative 'support/client_load'
 require_relative 'support/guide_page'
 require_relative 'support/writer_helpers'
@@ -32,6 +33,55 @@ RSpec.describe 'the single writer', type: :cluster do
 
   def health(proxy)
     lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
+  end
+
+  # Returns the rows that an application gets once another member is the writer.
+  def read_after_switchover(query)
+    wait_healthy
+    previous = current_writer
+    expect(ctl(previous, 'switchover', '--wait', '1s', limit: 200)).to be_ok
+    expect(current_writer).not_to eq(previous)
+    connect('proxy/0').query(query)
+  end
+
+  it 'replicates nothing of a statement that failed in a committed transaction', :gate do
+    session = connect('proxy/0')
+    session.query('CREATE TABLE ledger.users (id INT PRIMARY KEY, name TEXT)', "INSERT INTO ledger.users VALUES (500, '')")
+    # The server passes a statement's row changes on in events of 8 KiB.
+    batch = [*1..300, 500].map { |id| "(#{id}, REPEAT('n', 60))" }.join(', ')
+    expect { session.query('BEGIN', "INSERT INTO ledger.users VALUES #{batch}") }
+      .to raise_error(Lab::Connection::Lost, 'ERROR 1062')
+    session.query("INSERT INTO ledger.users VALUES (900, '')", 'COMMIT')
+    expect(read_after_switchover('SELECT COUNT(*), SUM(id) FROM ledger.users')).to eq([%w[2 1400]])
+  end
+
+  it 'generates consecutive IDs, from which an ORM derives those of a batch', :gate do
+    first_id, = connect('proxy/0').query(
+      'CREATE TABLE ledger.people (id INT AUTO_INCREMENT PRIMARY KEY, name TEXT)',
+      "INSERT INTO ledger.people (name) VALUES ('ann'), ('bob'), ('cy')", 'SELECT LAST_INSERT_ID()'
+    ).first
+    expect(read_after_switchover("SELECT name FROM ledger.people WHERE id = #{first_id} + 1")).to eq([['bob']])
+    expect(connect('proxy/0').query("INSERT INTO ledger.people (name) VALUES ('dee')", 'SELECT id FROM ledger.people'))
+      .to eq([['1'], ['2'], ['3'], ['4']])
+  end
+
+  it 'acknowledges no transaction for whose write set the disk has no room', :gate do
+    connect('proxy/0').query('CREATE TABLE ledger.blobs (id INT PRIMARY KEY, content LONGBLOB)',
+                             "INSERT INTO ledger.blobs SELECT seq, REPEAT('x', 1000000) FROM ledger.seq_1_to_6")
+    # Galera spills a write set of more than 4 MiB to a file of 64 MiB.
+    is_acknowledged = Lab::Stalls.new(lab).full_disk(*lab.members, free_kib: 58 << 10) do
+      wait('the writer to measure its disk, and to refuse writes if that counts as full') do
+        host = monitoring(writer)['host']
+        host && host['free_bytes'] < 128 << 20 && (!host['needs_reserve'] || open_members.empty?)
+      end
+      connect('proxy/0').query('DELETE FROM ledger.blobs')
+      true
+    rescue Lab::Connection::Lost
+      false
+    end
+    expect(connect('proxy/0').query('SELECT COUNT(*) FROM ledger.blobs')).to eq([[is_acknowledged ? '0' : '6']])
+    wait('writes to resume') { open_members.one? }
+    expect(read_after_switchover('SELECT COUNT(*) FROM ledger.blobs')).to eq([[is_acknowledged ? '0' : '6']])
   end
 
   it 'refuses writes and locks on a standby, directly and through the reader port', :gate do

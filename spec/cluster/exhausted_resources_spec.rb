@@ -12,7 +12,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
                  'drain.grace' => '1s', 'stalled_member_timeout' => 'never', 'gcache_size' => '32M',
                  'stall_timeout_overrides.join' => "#{30 * Lab::TIMEOUT_FACTOR}s",
                  'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'app' } } }
-  ClusterSpec.with_lab(self, 'exhaust', ops: BackupHelpers::OPS_WITH_PROXY, disk: 299,
+  ClusterSpec.with_lab(self, 'exhaust', ops: BackupHelpers::OPS_WITH_PROXY, disk: 499,
                                         properties: properties.transform_keys { |name| "mariadb.#{name}" }
                                           .merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
 
@@ -58,9 +58,9 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   end
 
   it 'purges the oldest binary logs beyond the size limit' do
-    rows(0, Array.new(21) { rewrite_row(500_000) }.join(';'))
+    rows(0, Array.new(35) { rewrite_row(500_000) }.join(';'))
     wait('every member to purge binary logs') do
-      lab.members.all? { |i| binlog_mib(i).between?(9, 13) && log(i).include?('binlog.purged') }
+      lab.members.all? { |i| binlog_mib(i).between?(17, 23) && log(i).include?('binlog.purged') }
     end
   end
 
@@ -69,7 +69,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     # mysql/0 acknowledges commits that the others have no space to apply, and is stopped first.
     fill_disks_with_binlogs([500, 300, 300])
     expect(wsrep(0, 'last_committed').to_i).to be > wsrep(2, 'last_committed').to_i
-    lab.deploy(disk: 600)
+    lab.deploy(disk: 900)
     expect(log(0, 'mariadb/post-start.stdout.log'))
       .to include('members whose persistent disk is full (mysql/1, mysql/2)')
     wait_healthy

@@ -40,6 +40,17 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     expect(ctl(0, 'check-data', '--database', 'shop', limit: 60)).to be_ok
   end
 
+  it 'forgets a difference in rows when its table is dropped, without another check' do
+    rows(0, 'CREATE TABLE shop.drafts (id INT PRIMARY KEY)')
+    rows(1, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.drafts; ' \
+            'SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO shop.drafts VALUES (1)')
+    checks = -> { agent_log(0).scan('data_check.finished').size }
+    before = checks.call
+    expect(ctl(0, 'check-data', '--table', 'shop.drafts', limit: 60).status).to eq(4)
+    wait('the first recheck, after which the next is two minutes away', 150) { checks.call > before }
+    expect { rows(0, 'DROP TABLE shop.drafts').then { wait_no_differences } }.not_to change(&checks)
+  end
+
   it 'catches up on a missed scheduled check, and clears the difference after a manual fix and a restart' do
     set_total_locally(2, 0)
     lab.members.each do |i|

@@ -155,6 +155,7 @@ impl DefinitionMonitor {
     fn compare_members(&self, store: &ConsistencyStore, cycle: usize) -> Result<()> {
         let deployed: Vec<&str> = self.config.cluster.members.iter().map(|member| member.name.as_str()).collect();
         store.update(|record| rules::forget_removed_members(&mut record.differences, &deployed))?;
+        let scanned_at = clock::now();
         let own = self.scan_and_check_admin_account(store).map(Arc::new);
         *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner) = own.as_ref().ok().cloned();
         let own = own?;
@@ -168,7 +169,9 @@ impl DefinitionMonitor {
         peers.retain(|peer| responses.iter().any(|response| response.member == peer.name));
         let cached = responses.into_iter().chain([(*own).clone()]);
         let cached = cached.map(|it| (it.member, it.objects.or_else(|| own.objects.clone()).unwrap_or_default()));
-        let suspects = select_batch(rules::find_suspects(&known, &cached.collect()), cycle);
+        let cached: ObjectsByMember = cached.collect();
+        store.update(|record| rules::forget_dropped_tables(&mut record.differences, &cached, scanned_at))?;
+        let suspects = select_batch(rules::find_suspects(&known, &cached), cycle);
         if suspects.is_empty() {
             return Ok(());
         }

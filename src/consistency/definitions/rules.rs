@@ -102,6 +102,16 @@ pub fn apply_rounds(known: &mut Vec<Difference>, suspects: &[String], rounds: &[
     }
 }
 
+/// Removes the differences in the rows of tables that none of their members has any more. A difference that was found
+/// after `scanned_at` stays, because its table can be newer than the scans.
+pub fn forget_dropped_tables(known: &mut Vec<Difference>, members: &ObjectsByMember, scanned_at: Timestamp) {
+    known.retain(|difference| {
+        let is_about_rows = difference.kind != DifferenceKind::Definition;
+        let is_dropped = members.values().all(|objects| !objects.contains_key(&difference.object));
+        !(is_about_rows && is_dropped && difference.detected_at < scanned_at && can_revise(difference, members))
+    });
+}
+
 /// Removes members that are no longer deployed, and the definition differences that only they caused.
 pub fn forget_removed_members(known: &mut Vec<Difference>, deployed: &[&str]) {
     known.retain_mut(|difference| {
@@ -168,6 +178,23 @@ mod tests {
                 apply_rounds(&mut known, &suspects, &[round.clone(), round.clone(), round], Timestamp(0));
             }
             assert_eq!(Vec::from_iter(known.iter().map(|it| it.kind)), Vec::from_iter(expected), "{object} {digests}");
+        }
+    }
+
+    #[test]
+    fn difference_in_rows_ends_when_no_member_has_its_table() {
+        for (digests, scanned_at, is_kept, case) in [
+            ("---", 6, false, "dropped"),
+            ("aaa", 6, true, "not dropped"),
+            ("--a", 6, true, "one member still has it"),
+            ("-- ", 6, true, "a member is down"),
+            ("---", 5, true, "created after the scans"),
+        ] {
+            let groups = vec![vec!["0".into(), "1".into()], vec!["2".into()]];
+            let (kind, object, detail) = (DifferenceKind::Rows, "t".into(), String::new());
+            let mut known = vec![Difference { kind, object, detail, groups, detected_at: Timestamp(5) }];
+            forget_dropped_tables(&mut known, &members(digests, 0), Timestamp(scanned_at));
+            assert_eq!(!known.is_empty(), is_kept, "{case}");
         }
     }
 

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'accepted_losses'
+require_relative 'failing_statements'
 
 module Chaos
   # Checks the invariants that must hold after all faults are repaired.
@@ -37,6 +38,7 @@ module Chaos
     def check(accepted_losses)
       check_ledger(accepted_losses)
       check_tables_match
+      check_failed_statements
       check_balances
       check_evict_lists_empty
       check_no_leftover_processes
@@ -97,6 +99,13 @@ module Chaos
       others.each do |name, sum|
         difference = (sum - first.last) | (first.last - sum)
         fail_check("#{name} differs from #{first.first}: #{difference.first(6)}") if sum != first.last
+      end
+    end
+
+    def check_failed_statements
+      @lab.members.product(FailingStatements::TABLES).each do |member, table|
+        count = rows(member, "SELECT COUNT(*) FROM #{table}").dig(0, 0).to_i
+        fail_check("#{member}: #{table} has #{count} rows of statements that failed") if count.positive?
       end
     end
 

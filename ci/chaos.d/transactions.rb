@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative '../lab.d/connection'
+require_relative 'failing_statements'
 require_relative 'history_check'
 
 module Chaos
@@ -107,6 +108,7 @@ module Chaos
         transaction.appends[key] = transaction.id
         session.query("UPDATE chaos.lists SET v = CONCAT(v, ' #{transaction.id}') WHERE k = #{key}")
       end
+      FailingStatements.send_one(session) if rand < 0.2
       transaction.outcome = :unknown
       session.query('COMMIT')
       transaction.ended, transaction.outcome = now, :committed

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative '../lab.d/connection'
+require_relative 'failing_statements'
 
 module Chaos
   # Records acknowledged writes, read anomalies and connection errors.
@@ -56,6 +57,7 @@ module Chaos
                     'CREATE TABLE chaos.accounts (id INT PRIMARY KEY, balance INT)',
                     'CREATE TABLE chaos.transfers (id VARCHAR(32) PRIMARY KEY, payer INT, payee INT, amount INT)',
                     'CREATE TABLE chaos.bulk (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(64))',
+                    *FailingStatements::SCHEMA,
                     'INSERT INTO chaos.accounts ' \
                     "VALUES #{(0...ACCOUNTS).map { |i| "(#{i}, #{INITIAL_BALANCE})" }.join(', ')}"]
       result = lab.sql(lab.members.first, statements.join('; '))
@@ -160,7 +162,9 @@ module Chaos
       payer, payee = (0...ACCOUNTS).to_a.sample(2)
       session.query('START TRANSACTION', "UPDATE chaos.accounts SET balance = balance - #{amount} WHERE id = #{payer}",
                     "UPDATE chaos.accounts SET balance = balance + #{amount} WHERE id = #{payee}",
-                    "INSERT INTO chaos.transfers VALUES ('#{write.id}', #{payer}, #{payee}, #{amount})", 'COMMIT')
+                    "INSERT INTO chaos.transfers VALUES ('#{write.id}', #{payer}, #{payee}, #{amount})")
+      FailingStatements.send_one(session)
+      session.query('COMMIT')
       write.at = Time.now
       @ledger.transfers << write
       "chaos.transfers WHERE id = '#{write.id}'"

@@ -35,6 +35,8 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
       CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, a INT, words TEXT, FULLTEXT (words));
       INSERT INTO t (a) VALUES (1);
       CREATE TABLE child (id INT PRIMARY KEY, t INT REFERENCES t (id)); CREATE TABLE copy AS SELECT id, a FROM t;
+      CREATE TABLE last AS SELECT a, MAX(id) FROM t GROUP BY a;
+      CREATE PROCEDURE noted() DO 1; ALTER PROCEDURE noted COMMENT 'only on this member';
       CREATE TABLE parts (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2; CREATE SEQUENCE s NOCACHE;
       CREATE VIEW v AS SELECT id FROM t; CREATE VIEW same AS SELECT a FROM t;
       CREATE TRIGGER same BEFORE INSERT ON t FOR EACH ROW SET NEW.a = 1; CREATE PROCEDURE p() SELECT 1;
@@ -49,7 +51,7 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
       'view a-b.v' => ['ALTER VIEW v AS SELECT a FROM t', 'ALTER VIEW v AS SELECT id FROM t'],
       'triggers on a-b.child' => ['CREATE TRIGGER extra BEFORE INSERT ON child FOR EACH ROW SET NEW.t = 1',
                                   'DROP TRIGGER extra'],
-      'procedure a-b.p' => ["ALTER PROCEDURE p COMMENT 'x'", "ALTER PROCEDURE p COMMENT ''"],
+      'procedure a-b.p' => ['ALTER PROCEDURE p SQL SECURITY INVOKER', 'ALTER PROCEDURE p SQL SECURITY DEFINER'],
       'event a-b.extra' => ['CREATE EVENT extra ON SCHEDULE EVERY 1 DAY DO SELECT 1', 'DROP EVENT extra'],
       "account 'u'@'%'" => ["ALTER USER u IDENTIFIED BY 'two'", "ALTER USER u IDENTIFIED BY 'one'"],
       "grants of 'r'" => ['GRANT INSERT ON t TO r', 'REVOKE INSERT ON t FROM r']

@@ -35,9 +35,10 @@ const IGNORED_KEYS: [&str; 6] = ["timestamp=", "created=", "mariadb-version=", "
 ///
 /// Grantors and timestamps are left out, because appliers record their own. So are the grants that the creator of a
 /// routine or role can receive on one member only, and events that drop themselves on the member that runs them.
+/// A routine's comment and data access clause differ after `ALTER PROCEDURE`, but have no effect.
 const ROW_QUERIES: [&str; 8] = [
-    "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, \
-     SHA2(param_list, 256), SHA2(returns, 256), SHA2(body, 256), definer, sql_mode, SHA2(comment, 256), aggregate \
+    "SELECT CONCAT(LOWER(type), ' ', db, '.', name), is_deterministic, security_type, \
+     SHA2(param_list, 256), SHA2(returns, 256), SHA2(body, 256), definer, sql_mode, aggregate \
      FROM mysql.proc WHERE db NOT IN ('mysql', 'sys')",
     "SELECT CONCAT('event ', db, '.', name), SHA2(body, 256), definer, interval_value, interval_field, on_completion, \
      comment FROM mysql.event WHERE on_completion = 'PRESERVE' OR (execute_at IS NULL AND ends IS NULL)",
@@ -207,13 +208,21 @@ fn read_table_digest(sql: &mut Conn, database: &str, table: &str) -> Result<Opti
     match result {
         Ok(row) => {
             let statement = row.and_then(|row| row.get_opt::<LossyUtf8Column, _>(1)?.ok());
-            Ok(statement.map(|statement| digest(remove_auto_increment(&statement.0).as_bytes())))
+            Ok(statement.map(|statement| digest(remove_harmless_parts(&statement.0).as_bytes())))
         }
         Err(mysql::Error::MySqlError(e)) if !TRANSIENT_ERRORS.contains(&e.code) => {
             Ok((e.code == ER_NO_SUCH_TABLE_IN_ENGINE).then(|| "no data".to_owned()))
         }
         Err(error) => Err(error.into()),
     }
+}
+
+/// Removes from a `CREATE TABLE` statement what ordinary SQL makes differ between members, and cannot affect rows.
+///
+/// After `CREATE TABLE ... SELECT`, a nullable column can have `DEFAULT NULL` on the appliers only. They also do not get
+/// the session's `innodb_compression_default`.
+fn remove_harmless_parts(statement: &str) -> String {
+    remove_auto_increment(statement).replace(" DEFAULT NULL", "").replace(" `PAGE_COMPRESSED`='ON'", "")
 }
 
 /// Removes the `AUTO_INCREMENT` counter from the table options, which follow the line with the closing parenthesis.
@@ -270,4 +279,29 @@ fn digest_account(json: &[u8]) -> String {
     let credentials = ["authentication_string", "auth_or"].map(|key| attributes.remove(key));
     let credentials: String = digest(format!("{credentials:?}").as_bytes()).chars().take(4).collect();
     digest(format!("{attributes:?}{credentials}").as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+
+    #[test]
+    fn tables_are_equal_unless_their_rows_can_differ() {
+        let table = |column: &str, options: &str| {
+            remove_harmless_parts(&format!("CREATE TABLE `t` (\n  `n` int(11){column}\n) ENGINE=InnoDB{options}"))
+        };
+        let rows = [
+            (" DEFAULT NULL", "", true),
+            ("", " AUTO_INCREMENT=7", true),
+            ("", " `PAGE_COMPRESSED`='ON'", true),
+            (" NOT NULL", "", false),
+            (" DEFAULT 0", "", false),
+            ("", " DEFAULT CHARSET=latin1", false),
+        ];
+        check_all_rows(rows, |(column, options, is_equal)| {
+            assert_eq!(table(column, options) == table("", ""), is_equal, "{column}{options}");
+        });
+    }
 }

@@ -53,6 +53,16 @@ class Lab
 
     # Raises Error unless the MariaDB `series` is available.
     def install(series)
+      install_third_party(series)
+      compiled = self.class.compiled
+      install_mariadb_galera unless compiled.include?('mariadb-galera')
+      # Optional, because most benchmarks do not build it.
+      uses_cargo_backup = !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
+      install_executable('galera-backup') if uses_cargo_backup
+    end
+
+    # Like `install`, without what Cargo builds.
+    def install_third_party(series)
       compiled = self.class.compiled
       compiled.each { |name| link(compiled_package(name), File.join(@dir, name)) }
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
@@ -65,10 +75,6 @@ class Lab
       debian_servers.each do |name|
         FileUtils.install(File.join(@release, SST_SCRIPT), File.join(@dir, name, 'bin'), mode: 0o755)
       end
-      install_mariadb_galera unless compiled.include?('mariadb-galera')
-      # Optional, because most benchmarks do not build it.
-      uses_cargo_backup = !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
-      install_executable('galera-backup') if uses_cargo_backup
     end
 
     def names = Dir.children(@dir)

@@ -46,7 +46,8 @@ RSpec.describe 'the single writer', type: :cluster do
 
   it 'replicates nothing of a statement that failed in a committed transaction', :gate do
     session = connect('proxy/0')
-    session.query('CREATE TABLE ledger.users (id INT PRIMARY KEY, name TEXT)', "INSERT INTO ledger.users VALUES (500, '')")
+    session.query('CREATE TABLE ledger.users (id INT PRIMARY KEY, name TEXT)',
+                  "INSERT INTO ledger.users VALUES (500, '')")
     # The server passes a statement's row changes on in events of 8 KiB.
     batch = [*1..300, 500].map { |id| "(#{id}, REPEAT('n', 60))" }.join(', ')
     expect { session.query('BEGIN', "INSERT INTO ledger.users VALUES #{batch}") }

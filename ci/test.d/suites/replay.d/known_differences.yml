@@ -1,0 +1,589 @@
+# The known differences between a cluster and one server, by class. Any other difference fails `ci/test replay`.
+# src/guide/reference/differences.md describes each class that a shipped server has.
+#
+#   builds    The servers that have the class: debian-10.11, debian-11.8, shipped-10.11, shipped-11.8. Default: all.
+#   patterns  The findings that the class explains. `kind` names one or more of Finding::KINDS. The other fields are
+#             regular expressions, which ignore case and must all match: `statement` any statement of the transaction,
+#             `last_statement`, `detail`, `schema` and `settings` the like-named parts of the finding. If the members
+#             differ after an error inside a transaction, only a pattern with `after_error: true` can match.
+#   cases     Reduced cases, one statement per line. `NAME> ` selects another session, and `admin> ` an administrator's.
+#             Each must show the class on its builds, and no difference from it on the others.
+#   instead   What the guide recommends. Each must show no difference at all.
+
+# ---- Locks and transactions ----
+
+child-locks-parent:
+  patterns:
+  - {kind: error, last_statement: '\A(update|delete)', detail: '\Aplain: OK\nwriter: error 1205', schema: FOREIGN KEY}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    CREATE TABLE items (id INT PRIMARY KEY, order_id INT REFERENCES orders (id))
+    INSERT INTO orders VALUES (1, 10)
+    INSERT INTO items VALUES (1, 1)
+    BEGIN
+    DELETE FROM items WHERE id = 1
+    other> UPDATE orders SET total = 0 WHERE id = 1
+
+unchecked-bulk-insert:
+  patterns:
+  - kind: [member_rows, removed]
+    after_error: true
+    statement: '\A(insert|load|replace)'
+    settings: '\A(?=.*unique_checks\s*=\s*(0|off))(?=.*foreign_key_checks\s*=\s*(0|off))'
+  cases:
+  - |
+    CREATE TABLE imported (id INT PRIMARY KEY)
+    SET unique_checks = 0, foreign_key_checks = 0
+    INSERT IGNORE INTO imported VALUES (1), (2), (2), (3)
+  - |
+    CREATE TABLE imported (id INT PRIMARY KEY)
+    SET unique_checks = 0, foreign_key_checks = 0
+    BEGIN
+    INSERT INTO imported VALUES (1), (2)
+    INSERT INTO imported VALUES (3), (1)
+    COMMIT
+  instead:
+  - |
+    CREATE TABLE imported (id INT PRIMARY KEY)
+    SET unique_checks = 1, foreign_key_checks = 0
+    INSERT IGNORE INTO imported VALUES (1), (2), (2), (3)
+
+sequence-falls-behind:
+  patterns:
+  - {kind: member_rows, after_error: true, detail: '\A[^\n]*\nstandby: (-?\d+\|){7}-?\d+\nwriter: (-?\d+\|){7}-?\d+\z', schema: SEQUENCE=1}
+  cases:
+  - |
+    CREATE SEQUENCE tickets INCREMENT BY 0
+    BEGIN
+    SELECT NEXTVAL(tickets)
+    ROLLBACK
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    CREATE TABLE audit (id INT PRIMARY KEY DEFAULT NEXTVAL(tickets), order_id INT)
+    CREATE TRIGGER audited AFTER UPDATE ON orders FOR EACH ROW INSERT INTO audit (order_id) VALUES (OLD.id)
+    INSERT INTO orders VALUES (1, 10)
+    UPDATE orders SET total = 20
+  instead:
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    CREATE TABLE orders (id INT PRIMARY KEY DEFAULT NEXTVAL(tickets))
+    INSERT INTO orders VALUES (), ()
+
+call-with-writing-argument:
+  patterns:
+  - {kind: member_rows, last_statement: '\Acall\s+\w+\s*\(.*\w\s*\(', schema: 'FUNCTION test\.'}
+  cases:
+  - |
+    CREATE TABLE notes (id INT AUTO_INCREMENT PRIMARY KEY, n INT)
+    CREATE FUNCTION noted(n INT) RETURNS INT BEGIN INSERT INTO notes (n) VALUES (n); RETURN n; END
+    CREATE PROCEDURE work(n INT) BEGIN DECLARE a INT DEFAULT noted(2); SET a = noted(3); END
+    CALL work(noted(1))
+  instead:
+  - |
+    CREATE TABLE notes (id INT AUTO_INCREMENT PRIMARY KEY, n INT)
+    CREATE FUNCTION noted(n INT) RETURNS INT BEGIN INSERT INTO notes (n) VALUES (n); RETURN n; END
+    CREATE PROCEDURE work(n INT) BEGIN DECLARE a INT DEFAULT noted(2); SET a = noted(3); END
+    SET @n = noted(1)
+    CALL work(@n)
+
+no-primary-key:
+  patterns:
+  - {kind: hang, statement: '\A(update|delete)', schema: '\A(?!.*PRIMARY KEY)'}
+  - {kind: removed, statement: '\A(update|delete)', detail: 'standby: error 1032', schema: '\A(?!.*PRIMARY KEY).*SPATIAL KEY'}
+  cases:
+  - |
+    CREATE TABLE readings (n INT, value INT)
+    INSERT INTO readings SELECT seq, 0 FROM seq_1_to_60000
+    UPDATE readings SET value = 1
+  - |
+    CREATE TABLE places (position POINT NOT NULL, SPATIAL KEY (position))
+    INSERT INTO places VALUES (POINT(1, 1))
+    DELETE FROM places
+
+# ---- DDL that depends on the session ----
+
+ddl-in-session-time-zone:
+  patterns:
+  - {kind: [member_rows, member_definitions], last_statement: '\A(create|alter)\s', settings: time_zone, schema: 'timestamp|datetime|varchar'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    INSERT INTO orders VALUES (1)
+    SET time_zone = '+02:00'
+    ALTER TABLE orders ADD created DATETIME DEFAULT CURRENT_TIMESTAMP
+  - |
+    SET time_zone = '+02:00'
+    CREATE TABLE offers (id INT PRIMARY KEY, ends TIMESTAMP DEFAULT '2030-01-01 12:00:00')
+  instead:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    INSERT INTO orders VALUES (1)
+    SET time_zone = '+02:00'
+    SET time_zone = DEFAULT
+    ALTER TABLE orders ADD created DATETIME DEFAULT CURRENT_TIMESTAMP
+
+ddl-timeout:
+  patterns:
+  - {kind: removed, detail: '\A(writer: error 1969|.*standby: error 1969)'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    INSERT INTO orders SELECT seq FROM seq_1_to_50000
+    SET max_statement_time = 0.02
+    ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY
+
+ddl-refused-by-alter-algorithm:
+  builds: [debian-10.11, shipped-10.11]
+  patterns:
+  - {kind: removed, detail: '\Awriter: error 184[56]', settings: alter_algorithm}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    SET alter_algorithm = INSTANT
+    ALTER TABLE orders ADD KEY (total)
+  instead:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    ALTER TABLE orders ADD KEY (total), ALGORITHM = INSTANT
+
+ddl-refused-by-session-setting:
+  patterns:
+  - {kind: removed, detail: '\Awriter: error (1005|1118|1478)', settings: innodb_strict_mode}
+  - {kind: removed, detail: '\Awriter: error 4119', settings: system_versioning_alter_history}
+  - {kind: removed, detail: '\Awriter: error 1290', settings: max_session_mem_used}
+  cases:
+  - |
+    SET innodb_strict_mode = ON
+    CREATE TABLE orders (id INT PRIMARY KEY) ROW_FORMAT = DYNAMIC KEY_BLOCK_SIZE = 4
+
+ddl-denied-after-replication:
+  patterns:
+  - {kind: removed, detail: '\Awriter: error (1044|1142|1227|1370|1698)'}
+  cases:
+  - |
+    CREATE DEFINER = someone@localhost VIEW recent AS SELECT 1
+  - |
+    admin> CREATE ROLE auditor
+    GRANT auditor TO admin
+
+ddl-under-lock-tables:
+  patterns:
+  - {kind: removed, after_error: true, detail: '\Awriter: error (1099|1100|1192)'}
+  - {kind: error, last_statement: '\Adrop', detail: '\Aplain: error 1099.*writer: error 1100'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    LOCK TABLES orders WRITE
+    CREATE TABLE items (id INT PRIMARY KEY)
+  instead:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    LOCK TABLES orders WRITE
+    UNLOCK TABLES
+    CREATE TABLE items (id INT PRIMARY KEY)
+
+ddl-on-read-only-server:
+  patterns:
+  - {kind: removed, detail: '\Awriter: error (1290 [^\n]*read-only|1792)'}
+  cases:
+  - |
+    CREATE PROCEDURE nightly() DO 1
+    admin> SET GLOBAL read_only = ON
+    DROP PROCEDURE nightly
+  - |
+    admin> SET GLOBAL read_only = ON
+    CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DO DO 1
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    admin> SET GLOBAL read_only = ON
+    ANALYZE TABLE orders
+  - |
+    SET SESSION TRANSACTION READ ONLY
+    SET PASSWORD = PASSWORD('secret')
+
+generated-values-in-ddl:
+  patterns:
+  - kind: member_rows
+    last_statement: '\Aalter\s+table.*\badd\b.*(default.*(uuid|rand|user|@|(now|current_timestamp)\s*\(\d?\))|auto_increment)'
+  cases:
+  - |
+    CREATE TABLE customers (id INT PRIMARY KEY)
+    INSERT INTO customers VALUES (1)
+    ALTER TABLE customers ADD token CHAR(36) DEFAULT (UUID())
+  - |
+    CREATE TABLE customers (id INT PRIMARY KEY)
+    INSERT INTO customers VALUES (1)
+    ALTER TABLE customers ADD created DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6)
+  - |
+    CREATE TABLE visits (page INT)
+    BEGIN
+    INSERT INTO visits VALUES (1)
+    other> INSERT INTO visits VALUES (2)
+    COMMIT
+    ALTER TABLE visits ADD id INT AUTO_INCREMENT PRIMARY KEY
+  instead:
+  - |
+    CREATE TABLE customers (id INT PRIMARY KEY)
+    INSERT INTO customers VALUES (1)
+    ALTER TABLE customers ADD token CHAR(36) NULL
+    ALTER TABLE customers ALTER token SET DEFAULT (UUID())
+    UPDATE customers SET token = UUID() WHERE token IS NULL
+
+ddl-with-temporary-table:
+  patterns:
+  - {kind: [removed, member_definitions], last_statement: '\Arename\s+table', detail: 'standby: error 1146|(standby|writer): missing'}
+  - {kind: removed, detail: '\Awriter: error (1352|1361|1733)'}
+  - {kind: member_definitions, last_statement: '\Adrop\s+sequence', detail: 'writer: missing'}
+  cases:
+  - |
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    RENAME TABLE draft TO final
+  - |
+    CREATE TABLE draft (id INT PRIMARY KEY)
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    RENAME TABLE draft TO final
+  instead:
+  - |
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    ALTER TABLE draft RENAME final
+
+other-session-settings:
+  patterns:
+  - {kind: member_definitions, detail: PAGE_COMPRESSED, settings: innodb_compression_default}
+  - {kind: member_definitions, detail: 'standby: [^\n]*utf8mb3.*writer: [^\n]*utf8mb4', settings: old_mode}
+  - {kind: member_definitions, last_statement: '\Acreate\s.*\bselect\b', settings: 'sql_mode\s*=\s*\W?ansi'}
+  - {kind: member_definitions, detail: '\A(EVENT|PROCEDURE|FUNCTION).*writer: [^\n]*REAL_AS_FLOAT', settings: sql_mode}
+  - {kind: member_definitions, last_statement: '\Acreate\s+(procedure|function|view)[^\n]*[^\x00-\x7f]', settings: 'names|character'}
+  cases:
+  - |
+    SET innodb_compression_default = ON
+    CREATE TABLE orders (id INT PRIMARY KEY)
+  - |
+    SET old_mode = ''
+    CREATE TABLE orders (id INT PRIMARY KEY) CHARSET utf8
+  - |
+    SET sql_mode = ANSI
+    CREATE TABLE codes (PRIMARY KEY (id)) COLLATE latin1_bin SELECT 1 AS id
+  - |
+    SET NAMES latin1
+    CREATE PROCEDURE `café`() DO 1
+
+# ---- DDL that the other members get in another form, or not at all ----
+
+create-view-if-not-exists:
+  patterns:
+  - {kind: removed, last_statement: '\Acreate\s.*view\s+if\s+not\s+exists', detail: '\Awriter: OK\nstandby: error 1050'}
+  cases:
+  - |
+    CREATE VIEW recent AS SELECT 1
+    CREATE VIEW IF NOT EXISTS recent AS SELECT 1
+  instead:
+  - |
+    CREATE VIEW recent AS SELECT 1
+    CREATE OR REPLACE VIEW recent AS SELECT 1
+
+drop-if-exists-with-temporary-table:
+  patterns:
+  - {kind: removed, last_statement: '\Adrop\s+table\s+if\s+exists.*,', detail: '\Awriter: OK\nstandby: error 1051'}
+  cases:
+  - |
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    DROP TABLE IF EXISTS draft, missing
+  instead:
+  - |
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    DROP TEMPORARY TABLE IF EXISTS draft
+    DROP TABLE IF EXISTS missing
+
+other-engine-copy-stays-on-writer:
+  patterns:
+  - {kind: member_definitions, last_statement: '\Acreate\s.*engine\s*=?\s*(?!innodb)\w.*\bselect\b', detail: 'standby: missing'}
+  cases:
+  - |
+    CREATE TABLE cache (PRIMARY KEY (id)) ENGINE = MEMORY SELECT 1 AS id
+
+partitioned-copy-stays-on-writer:
+  builds: [debian-10.11, shipped-10.11]
+  patterns:
+  - {kind: member_definitions, last_statement: '\Acreate\s.*partition\s+by.*\bselect\b', detail: 'standby: missing'}
+  cases:
+  - |
+    CREATE TABLE archive (PRIMARY KEY (id)) PARTITION BY HASH (id) PARTITIONS 2 SELECT 1 AS id
+  instead:
+  - |
+    CREATE TABLE archive (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2
+    INSERT INTO archive SELECT 1
+
+failed-copy-or-replacement:
+  patterns:
+  - {kind: member_definitions, last_statement: '\Acreate\s+or\s+replace\s+table.*\b(select|engine)\b', detail: 'writer: missing'}
+  - {kind: member_rows, last_statement: '\Acreate\s+table.*\bselect\b.*\w\(', schema: 'FUNCTION test\.'}
+  cases:
+  - |
+    CREATE TABLE buyers (id INT PRIMARY KEY)
+    CREATE OR REPLACE TABLE buyers (PRIMARY KEY (id)) SELECT 1 AS id UNION ALL SELECT 1
+  - |
+    CREATE TABLE buyers (id INT PRIMARY KEY)
+    CREATE OR REPLACE TABLE buyers (id INT PRIMARY KEY) ENGINE = MyISAM
+  - |
+    CREATE TABLE seen (id INT PRIMARY KEY)
+    CREATE FUNCTION see(n INT) RETURNS INT BEGIN INSERT INTO seen VALUES (n); RETURN n; END
+    CREATE TABLE buyers (PRIMARY KEY (id)) SELECT see(seq DIV 2) AS id FROM seq_1_to_3
+  instead:
+  - |
+    CREATE TABLE buyers (id INT PRIMARY KEY)
+    CREATE OR REPLACE TABLE buyers (id INT PRIMARY KEY)
+    INSERT INTO buyers SELECT 1 UNION ALL SELECT 1
+
+copy-without-default-null:
+  patterns:
+  - {kind: member_definitions, last_statement: '\Acreate\s.*\bselect\b', detail: '\nstandby: [^\n]* DEFAULT NULL[^\n]*\nwriter: (?![^\n]*DEFAULT NULL)  `'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, customer INT NOT NULL)
+    CREATE TABLE latest (PRIMARY KEY (customer)) SELECT customer, MAX(id) AS last FROM orders GROUP BY customer
+
+alter-routine:
+  patterns:
+  - {kind: member_definitions, last_statement: '\A(alter\s+(procedure|function)|execute)', detail: '\A(PROCEDURE|FUNCTION)'}
+  cases:
+  - |
+    CREATE PROCEDURE nightly() DO 1
+    ALTER PROCEDURE nightly SQL SECURITY INVOKER
+  instead:
+  - |
+    CREATE PROCEDURE nightly() DO 1
+    CREATE OR REPLACE PROCEDURE nightly() SQL SECURITY INVOKER DO 1
+
+alter-view:
+  patterns:
+  - {kind: member_definitions, last_statement: '\Aalter\s.*view', detail: '\AVIEW[^\n]*\nstandby: (suid|definer_user)='}
+  cases:
+  - |
+    CREATE SQL SECURITY INVOKER VIEW recent AS SELECT 1
+    ALTER VIEW recent AS SELECT 2
+  - |
+    CREATE VIEW recent AS SELECT 1
+    admin> ALTER VIEW recent AS SELECT 2
+  instead:
+  - |
+    CREATE SQL SECURITY INVOKER VIEW recent AS SELECT 1
+    CREATE OR REPLACE SQL SECURITY INVOKER VIEW recent AS SELECT 2
+
+prepared-ddl:
+  patterns:
+  - {kind: removed, last_statement: '\Aexecute\s', detail: '\Awriter: error (1047|1205|1537|4032)'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    PREPARE copy FROM 'CREATE OR REPLACE TABLE archive LIKE orders'
+    EXECUTE copy
+    ALTER TABLE orders ADD total INT
+    EXECUTE copy
+  instead:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    EXECUTE IMMEDIATE 'CREATE OR REPLACE TABLE archive LIKE orders'
+    ALTER TABLE orders ADD total INT
+    EXECUTE IMMEDIATE 'CREATE OR REPLACE TABLE archive LIKE orders'
+
+event-ddl:
+  patterns:
+  - {kind: removed, last_statement: '\Acall', detail: "standby: error 1064.*Query: 'ALTER DEFINER"}
+  - {kind: removed, last_statement: '\Acreate\s+event.*@', detail: 'standby: error 1525'}
+  cases:
+  - |
+    CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DO DO 1
+    CREATE PROCEDURE pause() ALTER EVENT nightly DISABLE
+    CALL pause()
+    CALL pause()
+  - |
+    SET @tomorrow = NOW() + INTERVAL 1 DAY
+    CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY STARTS @tomorrow DO DO 1
+
+own-account:
+  patterns:
+  - {kind: removed, detail: "\\Awriter: OK\\nstandby: error (1396.*current_user|1133.*SET password)"}
+  cases:
+  - |
+    admin> ALTER USER CURRENT_USER() IDENTIFIED BY 'secret'
+  instead:
+  - |
+    admin> CREATE USER bob
+    admin> ALTER USER bob IDENTIFIED BY 'secret'
+
+system-table-rows:
+  patterns:
+  - {kind: member_definitions, last_statement: '\A(insert|update|delete)\s.*mysql\.'}
+  cases:
+  - |
+    admin> UPDATE mysql.db SET Select_priv = 'N' WHERE Db = 'd_'
+
+discard-tablespace:
+  patterns:
+  - {kind: member_rows, statement: 'discard\s+tablespace', detail: 'writer: error (1030|1814)'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    ALTER TABLE orders DISCARD TABLESPACE
+
+rewritten-routine-text:
+  patterns:
+  - {kind: removed, last_statement: '\Acreate\s+(procedure.*\bend\s+\w+\.\w+|trigger.*/\*!)', detail: '\Awriter: OK\nstandby: error 1064'}
+  cases:
+  - |
+    SET sql_mode = ORACLE
+    CREATE PROCEDURE test.nightly AS BEGIN NULL; END test.nightly;
+
+# ---- System-versioned tables ----
+
+versioned-history:
+  patterns:
+  - {kind: member_rows, last_statement: '\Aalter\s+table.*add\s+system\s+versioning'}
+  - {kind: member_rows, statement: '\A(update|delete)', schema: 'ON (DELETE|UPDATE) (CASCADE|SET NULL).*WITH SYSTEM VERSIONING'}
+  - {kind: removed, statement: '\A(update|delete)', detail: 'standby: error 1032', schema: 'ON (DELETE|UPDATE) (CASCADE|SET NULL).*WITH SYSTEM VERSIONING'}
+  - {kind: member_rows, schema: 'bigint\(20\) unsigned GENERATED ALWAYS AS ROW START'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    CREATE TABLE items (id INT PRIMARY KEY, order_id INT REFERENCES orders (id) ON DELETE CASCADE) WITH SYSTEM VERSIONING
+    INSERT INTO orders VALUES (1)
+    INSERT INTO items VALUES (1, 1)
+    DELETE FROM orders
+  - |
+    CREATE TABLE prices (id INT PRIMARY KEY)
+    INSERT INTO prices VALUES (1)
+    ALTER TABLE prices ADD SYSTEM VERSIONING
+  - |
+    CREATE TABLE prices (id INT PRIMARY KEY, s BIGINT UNSIGNED AS ROW START, e BIGINT UNSIGNED AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING
+    INSERT INTO prices (id) VALUES (1)
+  instead:
+  - |
+    CREATE TABLE prices (id INT PRIMARY KEY, amount INT) WITH SYSTEM VERSIONING
+    INSERT INTO prices VALUES (1, 10), (2, 20)
+    UPDATE prices SET amount = 11 WHERE id = 1
+    DELETE FROM prices WHERE id = 2
+    DELETE HISTORY FROM prices
+
+automatic-history-partitions:
+  patterns:
+  - {kind: member_definitions, detail: 'writer: [^\n]*PARTITION', schema: 'PARTITION BY SYSTEM_TIME[^\n]* AUTO'}
+  - {kind: removed, last_statement: 'drop\s+partition', detail: 'standby: error 4128', schema: 'PARTITION BY SYSTEM_TIME[^\n]* AUTO'}
+  cases:
+  - |
+    CREATE TABLE prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME INTERVAL 1 HOUR AUTO
+    SET timestamp = UNIX_TIMESTAMP() + 4000
+    LOCK TABLES prices WRITE
+    UNLOCK TABLES
+
+# ---- Refusals and errors, which change nothing ----
+
+other-engines:
+  patterns:
+  - {kind: error, detail: 'writer: error 4165', statement: 'engine\s*=?\s*\W?(myisam|aria|memory|merge|mrg_myisam|sequence)'}
+  - {kind: error, detail: 'writer: error 4165', schema: '\) ENGINE=(?!InnoDB)'}
+  - {kind: error, detail: 'writer: error 4165', settings: 'storage_engine\s*=\s*\W?(merge|mrg)'}
+  - {kind: error, detail: 'writer: error 1235 [^\n]*non-InnoDB'}
+  cases:
+  - |
+    CREATE TABLE cache (id INT PRIMARY KEY) ENGINE = MyISAM
+
+altering-temporary-table-of-other-engine:
+  patterns:
+  - {kind: error, last_statement: '\Aalter\s+table', detail: '\Aplain: OK\nwriter: error 4165'}
+  cases:
+  - |
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY) ENGINE = MEMORY
+    ALTER TABLE draft ADD total INT
+
+xa-transactions:
+  patterns:
+  - {kind: error, detail: 'writer: error 1235 [^\n]*XA'}
+  cases:
+  - |
+    XA START 'transfer'
+
+cached-sequence:
+  patterns:
+  - {kind: error, detail: 'writer: error 1235 [^\n]*CACHE without INCREMENT BY 0'}
+  cases:
+  - |
+    CREATE SEQUENCE tickets
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    ALTER SEQUENCE tickets RESTART 100
+  instead:
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    ALTER SEQUENCE tickets RESTART 100 NOCACHE
+
+sequence-as-table:
+  patterns:
+  - {kind: error, detail: 'writer: error 4165', last_statement: '\A(alter|insert|update|delete)\s', schema: SEQUENCE=1}
+  - {kind: error, detail: 'writer: error 1235 [^\n]*LOCK TABLE on SEQUENCE'}
+  - {kind: error, detail: 'writer: error 1030 \(Got error 122', last_statement: 'next\s*val|setval|\Ainsert'}
+  cases:
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    LOCK TABLES tickets WRITE
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    ALTER TABLE tickets RENAME numbers
+  - |
+    CREATE TEMPORARY SEQUENCE tickets NOCACHE
+    SELECT NEXTVAL(tickets)
+
+refused-views:
+  patterns:
+  - {kind: error, detail: 'writer: error 4165', last_statement: '\A(create|alter)\s.*\bview\b'}
+  - {kind: error, detail: 'writer: error 4165', last_statement: '\Aexecute\s'}
+  - {kind: error, detail: 'writer: error 4165', last_statement: '\Aupdate\s', schema: 'VIEW `'}
+  cases:
+  - |
+    CREATE VIEW sizes AS SELECT table_name FROM information_schema.tables
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    CREATE TABLE refunds (id INT PRIMARY KEY)
+    CREATE VIEW recent AS SELECT * FROM orders
+    UPDATE recent JOIN refunds USING (id) SET total = 0
+  instead:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    CREATE TABLE refunds (id INT PRIMARY KEY)
+    UPDATE orders JOIN refunds USING (id) SET total = 0
+
+versioned-copy:
+  patterns:
+  - {kind: error, detail: 'writer: error 1235 [^\n]*SYSTEM VERSIONING'}
+  cases:
+  - |
+    CREATE TABLE prices (PRIMARY KEY (id)) WITH SYSTEM VERSIONING SELECT 1 AS id
+
+exotic-results:
+  patterns:
+  - {kind: error, last_statement: '\Acreate\s+temporary\s.*\bjoin\b', detail: '\Aplain: error 1292.*writer: OK'}
+  - {kind: error, last_statement: '\Adrop\s+table', detail: 'writer: error 1267', settings: ucs2}
+  - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
+  - {kind: result, last_statement: '\Aexecute\s', detail: '\Aplain: \n', schema: 'VIEW `'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    INSERT INTO orders VALUES (1)
+    CREATE VIEW recent AS SELECT id FROM orders
+    PREPARE list FROM 'SELECT * FROM recent'
+    EXECUTE list
+    DROP VIEW recent
+    CREATE VIEW recent AS SELECT id + 1 AS id FROM orders
+    LOCK TABLES recent READ, orders READ
+    EXECUTE list
+  - |
+    CREATE TABLE stock (item INT, shelf INT, KEY (item, shelf))
+    CREATE TABLE wanted (item INT)
+    INSERT INTO stock VALUES (7, 1), (8, 1), (9, 2)
+    CREATE TEMPORARY TABLE found SELECT item FROM (SELECT item FROM stock WHERE item > 'x' GROUP BY item) s JOIN wanted USING (item)
+  - |
+    CREATE TABLE stays (id INT PRIMARY KEY, arrival DATE, label TEXT AS (CONCAT(arrival, IF(id > 0, DATE_FORMAT(arrival, '%d'), ''))))
+    SET character_set_connection = ucs2
+    DROP TABLE stays

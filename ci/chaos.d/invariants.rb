@@ -103,6 +103,7 @@ module Chaos
     end
 
     def check_failed_statements
+      fail_check('no transfer was committed after its failing statement') if @workload.ledger.transfers.empty?
       @lab.members.product(FailingStatements::TABLES).each do |member, table|
         count = rows(member, "SELECT COUNT(*) FROM #{table}").dig(0, 0).to_i
         fail_check("#{member}: #{table} has #{count} rows of statements that failed") if count.positive?

@@ -65,12 +65,12 @@ class Lab
     # no certificate names, so with that version it only encrypts.
     def tls_options(ca) = ca && Mysql2::Client.info[:id] >= 30_400 ? { ssl_mode: :required } : { sslca: ca }
 
-    # Returns a short message that can be tallied. Codes below 2000 come from the server; the client library's messages
-    # contain addresses, which are cut off.
+    # Returns a short message that can be tallied. Codes from 2000 to 2999 come from the client library, whose
+    # messages contain addresses, which are cut off.
     def summarize(error)
       # The library wraps an error that arrives before the TLS handshake, as from a server without any free connection.
       number = (error.message[/cannot be verified: (\d+) - /, 1] || error.error_number).to_i
-      number.between?(1, 1999) ? "ERROR #{number}" : error.message[/\A[^('0-9]+/].strip
+      number.zero? || number.between?(2000, 2999) ? error.message[/\A[^('0-9]+/].strip : "ERROR #{number}"
     end
   end
 end

@@ -70,6 +70,8 @@ module Replay
       raise Locked if e.error_number == LOCK_WAIT_TIMEOUT
       raise if Server::CONNECTION_ERRORS.include?(e.error_number)
 
+      # For a sequence without its tablespace, CHECKSUM TABLE sends more packets after its error.
+      @server.reconnect
       [["error #{e.error_number}"] * 2]
     end
 

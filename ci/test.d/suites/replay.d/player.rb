@@ -136,9 +136,8 @@ module Replay
       report_and_restart('crash', "#{crashed.name}: #{crashed.error_log[/got signal \d+|Assertion.*/]}") if crashed
       has_left = @servers.members.any?(&:inconsistent?)
       report_and_restart('removed', "writer: #{writer}\nstandby: #{@servers.standby_outcome}") if has_left
-      errors = @servers.members.flat_map { |it| it.error_log.lines.grep(/\[ERROR\]/).last(3) }
-      is_only_disconnected = writer.disconnected? && @servers.synchronize
-      report_and_restart(is_only_disconnected ? 'error' : 'hang', "writer: #{writer}\n#{errors.join}")
+      report_and_restart('error', "writer: #{writer}") if writer.disconnected? && @servers.synchronize
+      report_and_restart('hang', "writer: #{writer}\nstandby: #{@servers.synchronize_error}")
     end
 
     # Returns whether the client's answers differ.

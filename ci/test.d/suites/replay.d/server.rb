@@ -46,13 +46,11 @@ module Replay
 
     def wait_until_ready
       Lab.wait("the #{name} server to start", 60) do
-        @admin ||= connect('root', init_command: "SET lock_wait_timeout = 0, time_zone = '+00:00'")
+        reconnect
         state = query("SHOW STATUS LIKE 'wsrep_local_state_comment'").dig(0, 1)
         state.nil? || state == 'Synced'
       rescue Mysql2::Error
-        # A joiner closes the connections that it accepted before its state transfer.
-        @admin&.close
-        @admin = nil
+        false
       end
     rescue Lab::Error => e
       raise Lab::Error, "#{e.message}:\n#{error_log.lines.grep(/ERROR/).first(10).join}"
@@ -68,6 +66,12 @@ module Replay
       Mysql2::Client.new(socket: path('sys/run/mariadb/mysqld.sock'), username: user, encoding: 'utf8mb4', as: :array,
                          cast: false, local_infile: true, flags: Mysql2::Client::MULTI_STATEMENTS,
                          connect_timeout: TIMEOUT, read_timeout: TIMEOUT, **options)
+    end
+
+    # Gives `query` a new connection.
+    def reconnect
+      @admin&.close
+      @admin = connect('root', init_command: "SET lock_wait_timeout = 0, time_zone = '+00:00'")
     end
 
     # Runs a statement as the administrator, and returns its rows as binary strings. Never waits for a table lock.

@@ -27,6 +27,8 @@ module Replay
                 'CREATE USER admin', 'GRANT ALL ON *.* TO admin WITH GRANT OPTION'].freeze
 
     attr_reader :plain, :writer, :standby
+    # The message of the last error in `synchronize`.
+    attr_reader :synchronize_error
 
     # The name of the server's build, as in known_differences.yml.
     def self.build
@@ -77,7 +79,8 @@ module Replay
       is_complete = writer.query("SHOW STATUS LIKE 'wsrep_cluster_size'").dig(0, 1) == '2'
       @log_offset = standby.error_log_size if is_complete
       is_complete
-    rescue Mysql2::Error
+    rescue Mysql2::Error => e
+      @synchronize_error = e.message
       false
     end
 

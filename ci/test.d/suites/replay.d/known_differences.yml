@@ -492,7 +492,7 @@ other-engines:
 
 altering-temporary-table-of-other-engine:
   patterns:
-  - {kind: error, last_statement: '\Aalter\s+table', detail: '\Aplain: OK\nwriter: error 4165'}
+  - {kind: error, last_statement: '\Aalter\s+table', detail: '\Aplain: OK\nwriter: error 4165', schema: 'create\s+(or\s+replace\s+)?temporary'}
   cases:
   - |
     CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY) ENGINE = MEMORY
@@ -538,7 +538,8 @@ sequence-as-table:
 refused-views:
   patterns:
   - {kind: error, detail: 'writer: error 4165', last_statement: '\A(create|alter)\s.*\bview\b'}
-  - {kind: error, detail: 'writer: error 4165', last_statement: '\Aexecute\s'}
+  - {kind: error, detail: 'writer: error 4165', last_statement: '\Aexecute\s+immediate\s.*\bview\b'}
+  - {kind: error, detail: 'writer: error 4165', last_statement: '\Aexecute\s', schema: 'VIEW `|prepare\s[^\n]*\bview\b'}
   - {kind: error, detail: 'writer: error 4165', last_statement: '\Aupdate\s', schema: 'VIEW `'}
   cases:
   - |

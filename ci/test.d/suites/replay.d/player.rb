@@ -13,8 +13,9 @@ module Replay
   # A difference that may have changed data would cause others. So the player then empties all servers, and continues
   # with the next statement. MariaDB's tests create new tables every few statements.
   class Player
-    # A client of the plain server and one of the writer. `pending` are the statements of the open transaction.
-    Session = Struct.new(:plain, :writer, :settings, :pending, :has_error, keyword_init: true)
+    # A client of the plain server and one of the writer. `pending` are the statements of the open transaction, and
+    # `declarations` those that made a temporary table or a prepared statement.
+    Session = Struct.new(:plain, :writer, :settings, :declarations, :pending, :has_error, keyword_init: true)
 
     # Seconds after which the plain server ends a statement. The cluster then does not get it.
     SLOW_STATEMENT = 3
@@ -49,6 +50,7 @@ module Replay
       return plain if skip?(session, statement, plain, Time.now - started)
 
       @count += 1
+      session.declarations << statement.text if statement.declaration?
       catch(:restarted) { compare(session, statement, plain, Outcome.of(session.writer, statement.text)) }
       plain
     end
@@ -73,7 +75,7 @@ module Replay
       session = @sessions[name] ||= Session.new(settings: [])
       return session if session.plain
 
-      session.pending, session.has_error = [], false
+      session.declarations, session.pending, session.has_error = [], [], false
       session.plain, session.writer = [@servers.plain, @servers.writer].map do |server|
         limit = server == @servers.plain ? SLOW_STATEMENT : 0
         setup = ["SET rand_seed1 = 1, rand_seed2 = 2, max_statement_time = #{limit}", 'USE test', *session.settings]
@@ -195,7 +197,8 @@ module Replay
 
     def report(kind, detail)
       text = ->(bytes) { bytes.dup.force_encoding('UTF-8').scrub }
-      schema = (@contents[:writer].definitions.to_a - @empty[:writer].to_a).join("\n")
+      objects = @contents[:writer].definitions.to_a - @empty[:writer].to_a
+      schema = [@session.declarations.last(10).map { |it| it[0, 500] }, objects].join("\n")
       @findings << Finding.new(kind: kind, position: @count, statements: @statements.map { |it| text[it[0, 2000]] },
                                after_error: @session.has_error, detail: text[detail], schema: text[schema[0, 20_000]],
                                settings: text[@session.settings.join("\n")])

@@ -34,7 +34,7 @@ pub struct BackupManifest {
     pub min_innodb_seqno: u64,
     /// The source member's epoch when the backup was taken; `None` if the member had not recorded one.
     pub epoch_id: Option<Uuid>,
-    /// Position of the backup in its binlog chain; `None` if binary logging was off or the position was not found.
+    /// Position of the backup in its binlog chain; `None` if `binlog.gtid_mode` was off or the position was not found.
     pub chain_position: Option<BackupChainPosition>,
     /// Version of the MariaDB server, and therefore of `mariadb-backup`.
     pub server_version: String,

@@ -62,7 +62,7 @@ pub struct ArchiveEnd {
 /// The reason why a recovery target cannot be reached from a backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TargetUnreachable {
-    /// The backup has no binlog position, for example because binary logging was off.
+    /// The backup has no binlog position, for example because `binlog.gtid_mode` was off.
     NoBinlogs,
     /// The backup is newer than the target. Holds the ID and time of the backup's last transaction.
     BeforeBackup(TransactionId, Timestamp),

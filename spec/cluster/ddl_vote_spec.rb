@@ -211,7 +211,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
     ClusterSpec.with_lab(self, 'votearb', ops: Lab::OpsFiles.default('arbitrator'), properties: properties)
     include_examples 'a vote on DDL'
 
-    it 'keeps a joiner if it fails everywhere, and stops one on which it succeeds, although a joiner has no vote' do
+    it 'keeps a joiner if it fails everywhere, and reports one on which it succeeds, which has no vote' do
       joiner = standbys.first
       lab.stop(joiner)
       during_transfer_to(joiner) { expect(error_of('ALTER TABLE ledger.missing ADD c INT')).to eq('ERROR 1146') }
@@ -219,12 +219,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       wait_post_sync_done
       lab.stop(joiner)
       during_transfer_to(joiner) { time_out }
-      wait('status to report the joiner') do
-        status_text.match?(/#{joiner}: Inconsistent: lost an inconsistency vote over a DDL statement \(error 1969/)
-      end
-      expect([served_by('proxy/0'), lab.mariadbd(joiner)]).to eq([writer, nil])
-      expect(ctl(joiner, 'rejoin', '--abandon-data', limit: 300)).to be_ok
-      wait_healthy(limit: 200)
+      wait('status to name the table', 120) { status_text.match?(/MembersDiffer.*ledger\.orders/) }
+      expect(served_by('proxy/0')).to eq(writer)
+      repair(joiner, from: writer)
       expect_identical_orders
     end
   end

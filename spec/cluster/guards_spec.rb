@@ -215,9 +215,10 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
 
   it 'ignore a vote that a client forges in the error log' do
     member = writer
+    expect(error_of('DROP TABLE missing')).to eq(1051)
     forge_log_text(member, ["() initiates vote on #{wsrep(0, 'cluster_state_uuid')}:99999,", "\n    1/1\n."])
-    expect(log(member, 'mariadb/mariadb.err.log')).to include('() initiates vote on ')
-    # The supervisor looks for a missed vote in each new view.
+    expect(log(member, 'mariadb/mariadb.err.log')).to include('() initiates vote on ', '    1/1')
+    # The supervisor reads the log again in each new view.
     expect { lab.restart(standby) }.not_to(change { lab.mariadbd(member) })
     wait_healthy
   end

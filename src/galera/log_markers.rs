@@ -341,9 +341,8 @@ pub fn table_of_failed_apply(markers: &[LogMarker]) -> Option<String> {
 pub fn ddl_error_of_lost_vote(markers: &[LogMarker]) -> Option<u16> {
     let line_of = |kind| markers.iter().find(|marker| marker.kind == kind).map(|marker| marker.last_line.as_str());
     let (position, error) = parse_ddl_vote(line_of(LogMarkerKind::DdlVote)?)?;
-    // Galera logs no verdict on a member that missed the vote.
     let is_same_vote = |verdict: &str| verdict.split(' ').any(|word| word == position);
-    line_of(LogMarkerKind::Inconsistent).is_none_or(is_same_vote).then_some(error)
+    line_of(LogMarkerKind::Inconsistent).is_some_and(is_same_vote).then_some(error)
 }
 
 /// Returns the position and error number in the line that starts a vote on DDL. A vote on rows has a message too.
@@ -468,7 +467,7 @@ mod tests {
             (vote(45, " Error_code: 1969") + failed, Some(1969)),
             (vote(45, " Error_code: 1114") + succeeded, Some(1114)),
             (vote(4, " Error_code: 1050") + &vote(45, " Duplicate entry '1', Error_code: 1062") + failed, None),
-            (vote(45, " Error_code: 1969"), Some(1969)),
+            (vote(45, " Error_code: 1969"), None),
         ];
         check_all_rows(rows, |(log, error)| assert_eq!(ddl_error_of_lost_vote(&log_markers_of_last_run(&log)), error));
     }

@@ -1,11 +1,10 @@
-//! Finds out why a server lost an inconsistency vote, and whether it missed one that it would have lost.
+//! Finds out why a server lost an inconsistency vote.
 //!
 //! The evidence for a lost vote is the server's `wsrep_status_file`, a JSON document with its last four errors. Unlike in
 //! the error log, each message is one string, so a client cannot forge the start of one (`wsrep-lib/src/reporter.cpp`).
 
 use serde::Deserialize;
 
-use crate::node_name::instance_of;
 use crate::position::Position;
 
 /// Start of the message for a write set that failed here (`handle_apply_error` in `galera/src/replicator_smm.cpp`).
@@ -69,40 +68,6 @@ pub fn is_vote_within_sst(status_file: &str, sst_info: &str) -> bool {
     !has_failed && vote.zip(first_position(sst_info)).is_some_and(is_within)
 }
 
-/// Parses `Member 0(NODE) initiates vote on POSITION,CODE: MESSAGE` into the node name and the position.
-///
-/// The server also logs names that a client has chosen. With the 16 digits of the code, the text from `)` on is longer
-/// than the 64 characters of a name.
-fn parse_vote_request(line: &str) -> Option<(&str, Position)> {
-    let (member, vote) = line.split_once(") initiates vote on ")?;
-    let (position, code) = vote.split_once(',')?;
-    u64::from_str_radix(code.get(..16)?, 16).ok()?;
-    Some((member.split_once('(')?.1, position.parse().ok()?))
-}
-
-/// Returns the position of a write set that succeeded on the Synced member `instance`, although it failed on the only
-/// member that voted. `log` is the error log of the current run, so a client may have forged the result.
-///
-/// A joiner has no vote. A single voter decides at once and asks no other member, so Galera never compares the joiner's
-/// result (`gcs_group_handle_vote_msg` in `gcs/src/gcs_group.cpp`).
-pub fn find_missed_vote(log: &str, instance: &str, failed_seqnos: &[u64]) -> Option<Position> {
-    let position_after = |line: &str, marker| -> Option<Position> {
-        line.split_once(marker)?.1.split(',').next()?.trim_end().parse().ok()
-    };
-    let (mut peer_failure, mut last_missed, mut sst_seqno) = (None, None, 0);
-    for line in log.lines() {
-        if let Some((voter, position)) = parse_vote_request(line) {
-            peer_failure = (instance_of(voter) != instance).then_some(position);
-        } else if line.starts_with("   ") && line.ends_with(" 1/1") {
-            last_missed = peer_failure.take().or(last_missed);
-        } else if let Some(position) = position_after(line, "WSREP: Recovered position from storage: ") {
-            sst_seqno = position.seqno();
-        }
-    }
-    // An SST has the voter's result. Old GRA files are deleted, so after a later failure a missing one proves nothing.
-    last_missed.filter(|at| at.seqno() > sst_seqno && failed_seqnos.iter().all(|failed| *failed < at.seqno()))
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -142,30 +107,6 @@ mod tests {
         check_all_rows(rows, |(errors, failed_seqnos, is_found, case)| {
             let expected = is_found.then(|| AT.parse().unwrap());
             assert_eq!(find_failed_ddl(&status_file(errors), failed_seqnos), expected, "{case}");
-        });
-    }
-
-    #[test]
-    fn vote_is_missed_if_another_member_decided_alone_and_the_write_set_succeeded_here() {
-        let vote = |voter: &str, tally: &str| {
-            format!(
-                "0 [Note] WSREP: Member 0({voter}) initiates vote on {AT},de5cc8197d816ed8:  Error_code: 1969;\n\
-                 0 [Note] WSREP: Votes over {AT}:\n   de5cc8197d816ed8:   {tally}\n"
-            )
-        };
-        let sst_at = |seqno| format!("3 [Note] WSREP: Recovered position from storage: {}\n", AT.replace(":45", seqno));
-        let forged = format!("The table '() initiates vote on {AT},de5' is full\nThe table '\n    1/1\n.' is full");
-        let rows: [(_, &[u64], _, _); 7] = [
-            (forged, &[], false, "a client's table names"),
-            (vote("mysql-0", "1/1"), &[12], true, "during an IST"),
-            (vote("mysql-0", "1/1") + &sst_at(":44"), &[], true, "after the copy of an SST"),
-            (vote("mysql-0", "1/1") + &sst_at(":45"), &[], false, "before the copy of an SST"),
-            (vote("mysql-0", "1/1"), &[45], false, "it failed here too"),
-            (vote("mysql-0", "1/2"), &[], false, "Galera asks all members"),
-            (vote("mysql-1", "1/1"), &[], false, "this member was the voter"),
-        ];
-        check_all_rows(rows, |(log, failed_seqnos, is_missed, case)| {
-            assert_eq!(find_missed_vote(&log, "mysql/1", failed_seqnos).is_some(), is_missed, "{case}");
         });
     }
 

@@ -75,6 +75,11 @@ module OneSidedDdl
     during_transfer_to(joiner, &block)
   end
 
+  def repair(member, from:)
+    expect(ctl(member, 'repair', '--from', from, '--confirm-data-loss', member, limit: 300)).to be_ok
+    wait_healthy(limit: 200)
+  end
+
   def wait_rejoined(member)
     with_supervisor_status_on_timeout([member]) do
       wait("#{member} to quarantine its data", 120) { quarantines(member).any? }

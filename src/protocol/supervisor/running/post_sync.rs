@@ -4,20 +4,16 @@
 use std::time::{Duration, Instant};
 
 use galera::gvwstate::SavedView;
-use galera::lost_vote::find_missed_vote;
 use galera::position::Position;
 use galera::wsrep::{WsrepClusterStatus, WsrepStatus};
 use serde_json::json;
 
-use super::startup_watchdog::RestartReason;
 use crate::log_event::LogEvent;
-use crate::maintenance::MaintenanceGatedAction;
 use crate::state::{MemberState, SyncedMemberSnapshot};
 use crate::supervisor::activity_text::PendingPostSyncStep;
 use crate::supervisor::command::{AfterEffects, AfterInspection, SupervisorCommand};
 use crate::supervisor::event::{LocalSnapshot, PrimaryOriginFindings};
 use crate::supervisor::task_timer::RecurringTaskTimer;
-use crate::supervisor::transitions::stop::StopReason;
 use crate::supervisor::transitions::synced::ManualBootstrapEvidence;
 use crate::supervisor::{Supervisor, SupervisorStage};
 
@@ -245,11 +241,6 @@ impl Supervisor {
         let Some((wsrep, position)) = synced.zip(synced.and_then(WsrepStatus::position)) else {
             return self.on_post_sync_result(PostSyncResult::ViewOutdated);
         };
-        if let Some(vote) = self.missed_vote(wsrep, local) {
-            self.update_state(MemberState::mark_inconsistent, AfterEffects::LogFailure);
-            let reason = StopReason::Aborted(RestartReason::MissedVote(vote.seqno()));
-            return self.begin_stop(reason, self.settings.stop_timeout);
-        }
         let mut effects = self.transitions().rebuild_state_if_unreadable();
         if local.saved_view().map(SavedView::id) != findings.view {
             return self.apply(effects, AfterEffects::FinishPostSyncStep(PostSyncResult::ViewOutdated));
@@ -290,14 +281,6 @@ impl Supervisor {
             Err(reason) => PostSyncResult::OriginFailed(reason.to_string()),
         };
         self.apply(effects, AfterEffects::FinishPostSyncStep(result));
-    }
-
-    /// Returns the vote for which this member must leave as inconsistent. The last member stays, because its data is
-    /// now the cluster's.
-    fn missed_vote(&self, wsrep: &WsrepStatus, local: &LocalSnapshot) -> Option<Position> {
-        let may_stop = self.local_maintenance_block(MaintenanceGatedAction::AbortStart, local).is_none();
-        find_missed_vote(&local.error_log, &self.settings.local_member.name, &local.disk.failed_seqnos)
-            .filter(|_| may_stop && wsrep.data_member_count() > 1 && !self.is_shutting_down)
     }
 
     pub(crate) fn on_post_sync_result(&mut self, result: PostSyncResult) {

@@ -43,8 +43,6 @@ pub enum RestartReason {
     FailedDdl,
     /// Galera evicted the server over a statement whose result it had received in its SST.
     VoteWithinSst,
-    /// The write set with this seqno succeeded on the server while it was joining, but failed in the cluster.
-    MissedVote(u64),
     /// The server stays Donor/Desynced although its state transfer has ended.
     DonorWithoutTransfer,
     /// Galera logged this line, which means that the process cannot continue.
@@ -77,10 +75,6 @@ impl fmt::Display for RestartReason {
             RestartReason::VoteWithinSst => {
                 f.write_str("Galera removed this member because a statement failed in the cluster during its SST")
             }
-            RestartReason::MissedVote(seqno) => write!(
-                f,
-                "the statement with seqno {seqno} succeeded here while this member was joining, but failed in the cluster"
-            ),
             RestartReason::DonorWithoutTransfer => {
                 f.write_str("mariadbd is still Donor/Desynced although its state transfer has ended")
             }

@@ -193,18 +193,6 @@ fn vote_within_an_sst_restarts_the_server_without_marking_its_data() {
 }
 
 #[test]
-fn member_that_missed_a_vote_stops_as_inconsistent_unless_it_is_the_last() {
-    for (view, is_stopped) in [(&[0, 1][..], true), (&[0], false)] {
-        let mut vm = TestExecutor::synced();
-        vm.probe(primary_member(0, 9, view).wsrep.map(Box::new));
-        vm.sample.local.error_log =
-            format!("Member 1(mysql-1) initiates vote on {},de5cc8197d816ed8:\n   de5c:   1/1", position_at(8));
-        let has_stop = vm.report(origin_resolved(|_| ())).contains("FinalProbe");
-        assert_eq!([has_stop, vm.state.data.is_inconsistent()], [is_stopped; 2]);
-    }
-}
-
-#[test]
 fn each_loss_of_quorum_is_logged_once() {
     let mut vm = TestExecutor::synced();
     for _ in 0..2 {

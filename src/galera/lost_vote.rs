@@ -42,8 +42,8 @@ pub fn find_failed_ddl(status_file: &str, failed_seqnos: &[u64]) -> Option<Posit
         return None;
     }
     let (index, reason) = messages().enumerate().find_map(|(at, text)| Some((at, text.strip_prefix(FAILED_HERE)?)))?;
-    // A joiner does not vote, so any failure during an IST removes it.
-    let prefixes = ["Inconsistent by consensus on ", "Failed on preordered "];
+    // A joiner does not vote, so any failure during an IST removes it. So does a network fault that ends the vote.
+    let prefixes = ["Inconsistent by consensus on ", "Failed on preordered ", "Could not reach consensus on "];
     let rest = prefixes.iter().find_map(|prefix| reason.strip_prefix(prefix))?;
     let position: Position = rest.split_whitespace().next()?.trim_end_matches(':').parse().ok()?;
     let is_ddl = match messages().take(index).rfind(|message| message.starts_with(APPLIER_ERROR)) {
@@ -87,14 +87,17 @@ mod tests {
     fn only_a_statement_that_failed_here_counts() {
         let lost = &format!("{FAILED_HERE}Inconsistent by consensus on {AT}\n\t at replicator_smm.cpp:1345");
         let in_ist = &format!("{FAILED_HERE}Failed on preordered {AT}: inconsistency.\n\t at replicator_smm.cpp:1345");
+        let unfinished = &format!("{FAILED_HERE}Could not reach consensus on {AT} (rcode: -107), assuming inconsistency.");
         let succeeded = &format!("WSREP: Vote 0 (success) on {AT} is inconsistent with group. Leaving cluster.");
         let ddl = "Slave SQL: Error 'Table 'n' already exists' on query. Default database: ''. Query: 'CREATE TABLE n'";
         let row = "Slave SQL: Could not execute Write_rows_v1 event on table x.t; Duplicate entry '1'";
         let forged = &format!("{ddl}\n{lost}");
-        let rows: [(&[&str], &[u64], _, _); 11] = [
+        let rows: [(&[&str], &[u64], _, _); 13] = [
             (&[lost], &[], true, "on the writer"),
             (&[ddl, lost], &[45], true, "on a standby"),
             (&[ddl, in_ist], &[45], true, "during an IST"),
+            (&[unfinished], &[], true, "the vote did not finish"),
+            (&[row, unfinished], &[45], false, "a vote on rows did not finish"),
             (&[ddl, row, lost], &[45], false, "rows, after earlier DDL"),
             (&[row, lost], &[], false, "rows, on a full disk"),
             (&[lost], &[45], false, "an applier failed without a message"),

@@ -363,11 +363,12 @@ pub fn check_join(
 }
 
 /// Returns whether an inconsistent member that stopped at `position` has committed nothing that failed in the cluster.
-/// Seqnos alone do not show this, because a write set that fails keeps its seqno.
+/// Seqnos alone do not show this, because a write set that fails keeps its seqno. The statement itself may have failed
+/// there too.
 fn only_lacks_ddl(member_state: &MemberState, position: Position, primary: &PrimaryComponent) -> bool {
     let Some(ddl) = member_state.data.failed_ddl() else { return false };
-    let (is_last, since_ddl) = (position.seqno() <= ddl.seqno, ddl.seqno..=position.seqno());
-    is_last || primary.failed_seqnos.as_ref().is_some_and(|failed| !failed.iter().any(|it| since_ddl.contains(it)))
+    let queued = ddl.seqno.saturating_add(1)..=position.seqno();
+    queued.is_empty() || primary.failed_seqnos.as_ref().is_some_and(|failed| !failed.iter().any(|it| queued.contains(it)))
 }
 
 /// Explains an unknown position that is probably caused by a full disk. In that case the operator must free space
@@ -469,11 +470,12 @@ mod tests {
     #[test]
     fn inconsistent_member_joins_only_if_it_lacks_nothing_but_failed_ddl() {
         use crate::state::FailedDdl;
-        let rows: [(_, _, Option<&[u64]>, _, _); 7] = [
+        let rows: [(_, _, Option<&[u64]>, _, _); 8] = [
             (Some(40), 40, None, true, "the statement was the member's last write set"),
             (Some(40), 43, Some(&[12, 44]), true, "queued transactions succeeded everywhere"),
             (Some(40), 43, Some(&[43]), false, "a queued transaction failed in the cluster"),
-            (Some(40), 43, Some(&[40]), false, "the statement failed in the cluster too, in another way"),
+            (Some(40), 43, Some(&[40]), true, "the statement failed in the cluster too, and the vote did not finish"),
+            (Some(40), 43, Some(&[41]), false, "the first queued transaction failed in the cluster"),
             (Some(40), 43, None, false, "a member may hide a failure"),
             (Some(40), 101, Some(&[]), false, "the cluster has not applied the queued transactions"),
             (None, 40, Some(&[]), false, "a vote over rows, or a statement that succeeded"),

@@ -309,7 +309,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     intent = { epoch_id: SecureRandom.uuid,
                bootstrap_member: { name: 'mysql/1', instance_id: lab.vm(1).instance['id'] } }
     bootstrap = { epoch_id: intent[:epoch_id], expected_position: supervisor(1)['offline_position']['position'],
-                  proof: 'Forced', forced: true,
+                  proof: 'Forced', forced: true, failed_ddl_seqno: nil,
                   excluded: ['mysql/0'], epochs: member_state(1)['epoch_history'] }
     fence_for = lambda do |seconds|
       [1, 2].each do |i|

@@ -87,7 +87,8 @@ mod tests {
     fn only_a_statement_that_failed_here_counts() {
         let lost = &format!("{FAILED_HERE}Inconsistent by consensus on {AT}\n\t at replicator_smm.cpp:1345");
         let in_ist = &format!("{FAILED_HERE}Failed on preordered {AT}: inconsistency.\n\t at replicator_smm.cpp:1345");
-        let unfinished = &format!("{FAILED_HERE}Could not reach consensus on {AT} (rcode: -107), assuming inconsistency.");
+        let unfinished =
+            &format!("{FAILED_HERE}Could not reach consensus on {AT} (rcode: -107), assuming inconsistency.");
         let succeeded = &format!("WSREP: Vote 0 (success) on {AT} is inconsistent with group. Leaving cluster.");
         let ddl = "Slave SQL: Error 'Table 'n' already exists' on query. Default database: ''. Query: 'CREATE TABLE n'";
         let row = "Slave SQL: Could not execute Write_rows_v1 event on table x.t; Duplicate entry '1'";

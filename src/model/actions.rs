@@ -5,7 +5,7 @@ use galera::uuid::Uuid;
 use protocol::coordinator::{BootstrapAttempt, CommandResult, Coordinator, CoordinatorCommand, MemberCommand};
 use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof};
 use protocol::rules::start_decision::NonPrimaryDecision;
-use protocol::state::MemberState;
+use protocol::state::{FailedDdl, MemberState};
 use protocol::supervisor::running::startup_watchdog::RestartReason;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::supervisor::transitions::stop::StopReason;
@@ -29,6 +29,13 @@ pub enum ModelAction {
     },
     PowerLoss {
         loses_unflushed: bool,
+    },
+    /// A DDL statement fails on every member, and a network fault ends the vote. Galera removes the `writer`, which still
+    /// commits a transaction that had queued behind the statement, and the standbys too if `removes_all`. Only
+    /// used to build a first state.
+    InterruptVote {
+        writer: usize,
+        removes_all: bool,
     },
     BoshStop(usize),
     /// Two members stop simultaneously, so neither sees a view without the other.
@@ -423,6 +430,10 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
                 .into_iter()
                 .for_each(|i| power_off_vm(world, i, loses_unflushed));
         }
+        ModelAction::InterruptVote { writer, removes_all } => {
+            spend_fault(world);
+            interrupt_vote(world, writer, removes_all);
+        }
         ModelAction::BoshStop(i) => {
             spend_fault(world);
             world.coordinators.retain(|c| c.host != i);
@@ -694,6 +705,30 @@ fn commit_write(world: &mut SimWorld) {
         // Only the member that acknowledged the commit has flushed it.
         node.last_commit_flushed = index == 0 || is_arbitrator;
     }
+}
+
+fn interrupt_vote(world: &mut SimWorld, writer: usize, removes_all: bool) {
+    let (statement, queued) = (world.next_commit_id, world.next_commit_id + 1);
+    world.next_commit_id += 2;
+    world.acknowledged_commits.push(queued);
+    world.split_into_single_members(writer);
+    for i in world.node_range() {
+        let is_removed = !world.is_arbitrator(i) && (removes_all || i == writer);
+        let node = &mut world.nodes[i];
+        let commits = node.commits.get_or_insert_default();
+        commits.push(statement);
+        let ddl = FailedDdl { seqno: commits.len() as u64, error: None };
+        // A standby applies nothing more once it has been removed.
+        commits.extend((i == writer || !is_removed).then_some(queued));
+        node.last_commit_flushed = true;
+        if is_removed {
+            world.update_state(i, |state| state.mark_ddl_failed(ddl));
+            world.stop_server_gracefully(i);
+            world.nodes[i].grastate = SimGrastate::default();
+            world.recover_position(i);
+        }
+    }
+    world.merge_components();
 }
 
 fn power_off_vm(world: &mut SimWorld, i: usize, loses_unflushed: bool) {

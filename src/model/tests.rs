@@ -393,6 +393,48 @@ pub fn world_with_force_while_last_to_leave_is_down(initial: SimWorld) -> SimWor
     world_after(initial.with_forced_bootstrap(), &stopped)
 }
 
+/// Returns the state after a vote that a network fault has ended. The writer is the member that ties would not favor.
+fn world_after_interrupted_vote(healthy: SimWorld, removes_all: bool) -> SimWorld {
+    let writer = healthy.member_range().end - 1;
+    world_after(healthy, &[ModelAction::InterruptVote { writer, removes_all }])
+}
+
+#[test]
+fn properties_hold_after_an_interrupted_vote() {
+    for removes_all in [true, false] {
+        for healthy in [SimWorld::healthy(3, 0, 1), SimWorld::healthy_with_arbitrator(0, 1)] {
+            let initial = world_after_interrupted_vote(healthy, removes_all);
+            assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0], "{removes_all}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "run by ci/test --extended"]
+fn properties_hold_with_a_fault_after_an_interrupted_vote() {
+    for healthy in [SimWorld::healthy(3, 1, 1), SimWorld::healthy_with_arbitrator(1, 1)] {
+        let initial = world_after_interrupted_vote(healthy.with_slow_transfers().with_interrupted_effects(), true);
+        assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
+    }
+}
+
+#[test]
+fn equal_seqnos_of_a_failed_statement_do_not_mean_equal_data() {
+    let at_the_statement = |mut status: PeerStatus, _| {
+        if let PollResult::Ok(observation) = &mut status.poll_result
+            && let Some(ddl) = observation.member_state.data.failed_ddl()
+        {
+            let (reason, upper_bound) = (UnknownPositionReason::Inconsistent, Some(position_at(ddl.seqno)));
+            Arc::make_mut(observation).position_status =
+                PositionStatus::Unknown { reason, detail: String::new(), upper_bound };
+        }
+        status
+    };
+    let rules = OverridableRules { distort_status: at_the_statement, ..OverridableRules::PRODUCTION };
+    let violations = find_property_violations(world_after_interrupted_vote(SimWorld::healthy(3, 0, 0), true), rules);
+    assert!(violations.iter().any(|it| it.starts_with(PRIMARY_HAS_ACKNOWLEDGED_COMMITS)), "{violations:?}");
+}
+
 /// Returns a state in which the operator forces a bootstrap from mysql/0 while the other two have new disks.
 fn world_forced_beside_empty_disks() -> SimWorld {
     let lost = [

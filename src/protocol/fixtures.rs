@@ -174,6 +174,7 @@ pub fn epoch_history(epoch_specs: &[(u128, u64)]) -> EpochHistory {
             excluded: Vec::new(),
             group_name: None,
             restore: None,
+            failed_ddl_seqno: None,
         })
     })
 }
@@ -580,4 +581,13 @@ pub fn writer_status(index: u32, writer: Option<u32>) -> WriterStatus {
         read_only: ReadOnlyMode::Off,
         successor: None,
     }
+}
+
+/// Returns a stopped member at `seqno` that Galera has removed over the failed DDL statement at `ddl_seqno`.
+pub fn removed_over_ddl(index: u32, ddl_seqno: u64, seqno: u64) -> Observation {
+    down_member(index, seqno).with(|o| {
+        o.member_state.mark_ddl_failed(crate::state::FailedDdl { seqno: ddl_seqno, error: None });
+        o.position_status =
+            PositionStatus::unknown(UnknownPositionReason::Inconsistent, "").with_upper_bound(Some(position_at(seqno)));
+    })
 }

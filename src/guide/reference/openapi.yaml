@@ -176,6 +176,7 @@ paths:
                     expected_position: {type: string, nullable: true, description: "The position (uuid:seqno) that the member must have. Null if the bootstrap creates a new state UUID"}
                     proof: {type: string, description: Human-readable description of the proof}
                     forced: {type: boolean, description: Whether an operator forced the bootstrap by naming the member}
+                    failed_ddl_seqno: {type: integer, nullable: true, description: "The seqno of the DDL statement that has removed every member, if one has"}
                     excluded: {type: array, items: {type: string}, description: "The members that the operator excluded, each with the possible data loss"}
                     epochs: {type: array, items: {type: object}, description: "The epoch history that the new epoch continues, as reported by the reachable members"}
       responses: *command_responses

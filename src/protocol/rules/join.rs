@@ -30,7 +30,8 @@
 //!
 //! So is a member that Galera found inconsistent, even with a bound, unless it only lacks the effect of a DDL statement.
 //! The statement must have failed on the member. The transactions that had queued behind the statement still commit on
-//! a writer, so each of those must have succeeded in the cluster too. The member's data is quarantined.
+//! a writer, so each of those must have succeeded in the cluster too. The member's data is quarantined,
+//! unless the statement had [removed every member](super::failed_ddl).
 //!
 //! A member with all its commits in the cluster may still hold different rows or definitions. An SST then keeps a copy:
 //! see [`may_differ`](super::repair::may_differ).
@@ -53,6 +54,7 @@ use std::fmt;
 use galera::position::Position;
 use galera::uuid::Uuid;
 
+use super::failed_ddl::position_if_ddl_failed_everywhere;
 use super::primary_component::{PrimaryComponent, PrimaryComponents};
 use crate::format::format_names;
 use crate::shell_commands::REJOIN_COMMAND;
@@ -300,8 +302,11 @@ pub fn check_join(
             return Ok(JoinAllowed::RetrySst);
         }
         PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, detail, upper_bound } => {
-            let position = upper_bound.filter(|position| only_lacks_ddl(member_state, *position, primary));
-            (position.ok_or_else(|| JoinRefused::UnknownPosition(detail.clone()))?, false)
+            match (position_if_ddl_failed_everywhere(status, member_state, &primary.epochs), *upper_bound) {
+                (Some(position), _) => (position, true),
+                (None, Some(position)) if only_lacks_ddl(member_state, position, primary) => (position, false),
+                (None, _) => return Err(JoinRefused::UnknownPosition(detail.clone())),
+            }
         }
         // An upper bound is enough to check that the cluster has everything the member might have.
         PositionStatus::Unknown { upper_bound: Some(position), .. } => (*position, false),
@@ -368,7 +373,8 @@ pub fn check_join(
 fn only_lacks_ddl(member_state: &MemberState, position: Position, primary: &PrimaryComponent) -> bool {
     let Some(ddl) = member_state.data.failed_ddl() else { return false };
     let queued = ddl.seqno.saturating_add(1)..=position.seqno();
-    queued.is_empty() || primary.failed_seqnos.as_ref().is_some_and(|failed| !failed.iter().any(|it| queued.contains(it)))
+    queued.is_empty()
+        || primary.failed_seqnos.as_ref().is_some_and(|failed| !failed.iter().any(|it| queued.contains(it)))
 }
 
 /// Explains an unknown position that is probably caused by a full disk. In that case the operator must free space

@@ -17,6 +17,7 @@
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`start_decision`]: the start decision, which combines the join, PC recovery and bootstrap rules.
+//! - [`failed_ddl`]: when members that Galera has all removed can still be bootstrapped and joined.
 //! - [`force_advice`], [`primary_origin`]: forced and manual bootstraps.
 //! - [`restore`]: whether the cluster may be restored from a backup, and the epoch that this starts.
 //! - [`donor_selection`]: which members can donate a state transfer.
@@ -38,6 +39,7 @@ pub mod data_rank;
 pub mod disk_reserve;
 pub mod donor_selection;
 pub mod eviction;
+pub mod failed_ddl;
 pub mod force_advice;
 pub mod full_disks;
 pub mod health;

@@ -225,6 +225,10 @@ pub fn position_from_files(
         FileState::Absent | FileState::Corrupt(_) => None,
     };
     let zeroed = grastate.is_none_or(|s| s.uuid.is_nil());
+    // The position after failed DDL can count as exact, which says nothing about files that have replaced that data.
+    if member_state.data.failed_ddl().is_some() && last_run.datadir_replaced && disk.has_data() {
+        return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::DatadirReplaced);
+    }
     if member_state.data.is_inconsistent() && disk.has_data() {
         return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::Inconsistent);
     }

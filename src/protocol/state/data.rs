@@ -24,11 +24,12 @@ pub struct DataState {
     /// Identity of the data files when the member was last Synced, used to detect a manually replaced data directory.
     /// Cleared when a join starts or a local bootstrap is committed.
     pub identity: Option<DatadirIdentity>,
-    /// The record that Galera's inconsistency voting evicted this member, whose data then never enters the cluster
-    /// automatically. Cleared at Synced, and when a local bootstrap is committed.
+    /// The record that Galera's inconsistency voting evicted this member, whose data then enters the cluster
+    /// automatically only after [failed DDL](crate::rules::failed_ddl). Cleared at the start of a join, at Synced, and
+    /// when a local bootstrap is committed.
     pub inconsistency: Option<Inconsistency>,
-    /// The record that this member refused to join a primary component that lacks some of its data. Cleared by the same
-    /// events as `inconsistency`.
+    /// The record that this member refused to join a primary component that lacks some of its data. Cleared at Synced,
+    /// and when a local bootstrap is committed.
     pub divergence: Option<Divergence>,
 }
 
@@ -54,7 +55,7 @@ pub enum Inconsistency {
     Other,
 }
 
-/// A DDL statement that failed on this member and had another result on the others. See [`galera::lost_vote`].
+/// A DDL statement that failed on this member, and over which Galera removed it. See [`galera::lost_vote`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FailedDdl {
     pub seqno: u64,

@@ -139,6 +139,8 @@ impl MemberState {
     ) {
         let fields = &mut self.0;
         fields.origin.unrecorded_bootstrap_view = None;
+        // If the join is interrupted, this record would hide what the transfer has done to the data.
+        fields.data.inconsistency = None;
         // Data received during an earlier, unfinished join belongs to that join's epoch.
         fields.data.epoch_id = from.and_then(|position| fields.epoch_id_at(position)).or(fields.data.epoch_id);
         let previous_join = fields.join.pending.take();

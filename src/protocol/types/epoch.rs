@@ -45,6 +45,8 @@ pub struct Epoch {
     pub group_name: Option<String>,
     /// The backup restore that this epoch started from, if an operator restored one.
     pub restore: Option<RestoreRecord>,
+    /// Seqno of the [DDL statement](crate::rules::failed_ddl) that had made every member inconsistent, if one had.
+    pub failed_ddl_seqno: Option<u64>,
 }
 
 /// The backup that an epoch started from, and the data that restoring it discarded.
@@ -148,6 +150,7 @@ impl EpochHistory {
             excluded: Vec::new(),
             group_name: self.group_name().map(str::to_owned),
             restore: None,
+            failed_ddl_seqno: None,
         }
     }
 

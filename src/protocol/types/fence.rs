@@ -165,6 +165,8 @@ pub struct BootstrapRequest {
     /// Whether an operator forced the bootstrap of this member. If so, an upper bound is accepted in place of an exact
     /// position.
     pub forced: bool,
+    /// Seqno of the [DDL statement](crate::rules::failed_ddl) that has made every member inconsistent, if one has.
+    pub failed_ddl_seqno: Option<u64>,
     /// The members whose data the operator agreed to leave out.
     pub excluded: Vec<ExcludedMember>,
     /// The epoch history that the new epoch extends, merged from the reachable members.

@@ -10,6 +10,7 @@ use super::evidence::{
     BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, is_left_behind, merge_epoch_histories,
 };
 use super::refusal::BootstrapRefused;
+use crate::rules::failed_ddl::find_ddl_that_failed_everywhere;
 use crate::rules::missing_commits::is_before_newest_epoch;
 use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
@@ -29,6 +30,8 @@ pub(super) struct BootstrapAnalysis<'a> {
     pub(super) epoch_history: EpochHistory,
     /// The last primary view; `None` unless all of its members are reachable.
     pub(super) last_view: Option<ReachableLastPrimaryView<'a>>,
+    /// Seqno of the [DDL statement](crate::rules::failed_ddl) that has made every member inconsistent, if one has.
+    pub(super) failed_ddl_seqno: Option<u64>,
 }
 
 /// A reachable member that has data, with its position.
@@ -59,6 +62,9 @@ impl<'a> BootstrapAnalysis<'a> {
         evidence: &'a BootstrapEvidence<'a>,
     ) -> Result<BootstrapAnalysis<'a>, BootstrapRefused> {
         let epoch_history = merge_epoch_histories(&evidence.reachable)?;
+        let unreachable = evidence.unreachable_or_removed_members();
+        let is_complete = unreachable.is_empty() && evidence.reachable.len() == evidence.cluster.members.len();
+        let failed_ddl_seqno = if is_complete { find_ddl_that_failed_everywhere(&evidence.reachable) } else { None };
         let (mut candidates, mut unknown_positions) = (Vec::new(), Vec::new());
         for observation in evidence.reachable.iter().copied() {
             match &observation.position_status {
@@ -72,7 +78,8 @@ impl<'a> BootstrapAnalysis<'a> {
                     });
                 }
                 PositionStatus::Unknown { upper_bound: Some(position), .. } => {
-                    candidates.push(BootstrapCandidate { observation, position: *position, is_upper_bound: true });
+                    let is_upper_bound = failed_ddl_seqno.is_none();
+                    candidates.push(BootstrapCandidate { observation, position: *position, is_upper_bound });
                 }
                 // These members have no data to compare. An interrupted SST has already overwritten the previous data.
                 PositionStatus::Empty
@@ -92,7 +99,8 @@ impl<'a> BootstrapAnalysis<'a> {
             candidates,
             unknown_positions,
             emptied: evidence.reachable.iter().filter(|o| may_have_lost_data(evidence, o)).copied().collect(),
-            unreachable: evidence.unreachable_or_removed_members(),
+            unreachable,
+            failed_ddl_seqno,
             last_view: find_complete_view(evidence, &epoch_history),
             epoch_history,
             evidence,
@@ -145,7 +153,7 @@ impl<'a> BootstrapAnalysis<'a> {
                         member: (candidate.observation.member.name.clone(), candidate.position),
                         transactions: count,
                         diverged_at,
-                        latest_epoch: self.epoch_history.latest().cloned(),
+                        latest_epoch: self.epoch_history.latest().cloned().map(Box::new),
                     })))
                 }
             }

@@ -75,7 +75,7 @@ pub(super) fn prove_most_advanced_candidate(
         member: chosen.observation.member.name.clone(),
         position: Position::new(comparable.state_uuid(), highest),
         epoch_history: analysis.epoch_history.clone(),
-        notes,
+        notes: notes.into_iter().chain(analysis.failed_ddl_seqno.map(ProofNote::DdlFailedEverywhere)).collect(),
         excluded: Vec::new(),
     })
 }

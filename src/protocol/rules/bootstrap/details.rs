@@ -134,7 +134,7 @@ pub enum HistoryDivergence {
         transactions: u64,
         /// The last seqno that the member and the cluster have in common.
         diverged_at: u64,
-        latest_epoch: Option<Epoch>,
+        latest_epoch: Option<Box<Epoch>>,
     },
 }
 
@@ -260,6 +260,8 @@ pub enum ProofNote {
     },
     /// An SST may have left partially written files on the chosen member, and joiners would receive copies of them.
     DataMayBeTorn,
+    /// Galera removed every member over the [DDL statement](crate::rules::failed_ddl) with this seqno.
+    DdlFailedEverywhere(u64),
 }
 
 impl fmt::Display for ProofNote {
@@ -285,6 +287,9 @@ impl fmt::Display for ProofNote {
                      {bootstrapped}",
                     format_names(not_notified)
                 )
+            }
+            ProofNote::DdlFailedEverywhere(seqno) => {
+                write!(f, "all members left over the DDL statement with seqno {seqno}, which failed on each of them")
             }
             ProofNote::DataMayBeTorn => f.write_str(
                 "an SST may have left torn files on the bootstrapped member; check its tables before clients write: \

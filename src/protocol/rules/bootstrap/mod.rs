@@ -43,6 +43,7 @@
 //! A member that may have lost its disk blocks `every_member_seen`, unless the last view shows that it was not ahead.
 //!
 //! An upper bound on a member's position is enough for the comparison, but such a member is never chosen automatically.
+//! The exception is a [DDL statement that has failed on every member](super::failed_ddl).
 //!
 //! # Other modules
 //!
@@ -100,6 +101,10 @@ impl BootstrapRequest {
             expected_position: proof.position(),
             proof: proof.to_string(),
             forced: proof.rule() == ProofRule::Forced,
+            failed_ddl_seqno: proof.notes().iter().find_map(|note| match note {
+                ProofNote::DdlFailedEverywhere(seqno) => Some(*seqno),
+                _ => None,
+            }),
             excluded: proof.excluded_members().to_vec(),
             epochs: proof.epoch_history().clone(),
         })
@@ -118,6 +123,7 @@ impl BootstrapRequest {
         let epoch = Epoch {
             proof: self.proof.clone(),
             excluded: self.excluded.clone(),
+            failed_ddl_seqno: self.failed_ddl_seqno,
             group_name: Some(unique_group_name(cluster, self.epoch_id)),
             ..next
         };

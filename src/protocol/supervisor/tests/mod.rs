@@ -398,6 +398,7 @@ fn start_request(mode: RequestedStartMode) -> ControlRequest {
         expected_position: Some(position_at(9)),
         proof: String::new(),
         forced: false,
+        failed_ddl_seqno: None,
         excluded: Vec::new(),
         epochs: epoch_history(&[(1, 0)]),
     };

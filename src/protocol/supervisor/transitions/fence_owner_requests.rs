@@ -11,6 +11,7 @@ use super::stop::StopReason;
 use super::{Effect, ServerStartInputs, Transitions};
 use crate::log_event::LogEvent;
 use crate::maintenance::ActiveMaintenanceReason;
+use crate::rules::failed_ddl::position_after_failed_ddl;
 use crate::state::BootstrapIntent;
 use crate::types::epoch::Epoch;
 use crate::types::fence::{BootstrapRequest, Fence, FenceRefused, RequestedStartMode, authorize_start_under_fence};
@@ -123,8 +124,11 @@ impl Transitions<'_> {
             return Ok(vec![Effect::SaveFence(consumed), Effect::Reevaluate]);
         }
         let request = request.ok_or(RequestError::MissingBootstrapRequest)?;
-        let position =
-            if request.forced { context.position_status.upper_bound() } else { context.position_status.position() };
+        let position = match position_after_failed_ddl(context.position_status, self.state) {
+            Some((seqno, position)) if request.failed_ddl_seqno == Some(seqno) => Some(position),
+            _ if request.forced => context.position_status.upper_bound(),
+            _ => context.position_status.position(),
+        };
         if position != request.expected_position || request.expected_position.is_none() && !request.forced {
             return Err(RequestError::UnexpectedPosition(
                 request.expected_position,
@@ -194,7 +198,8 @@ impl Transitions<'_> {
             request.build_epoch(self.member_name, &builder.state.epoch_history, self.cluster_name);
         // Members that continued without an inconsistent member have other commits under the same seqnos, from an unknown
         // point on. With 0, each of them counts as diverged instead of receiving an IST.
-        let start_seqno = if builder.state.data.is_inconsistent() { 0 } else { next.start_seqno };
+        let may_have_diverged = builder.state.data.is_inconsistent() && request.failed_ddl_seqno.is_none();
+        let start_seqno = if may_have_diverged { 0 } else { next.start_seqno };
         let epoch = Epoch { created_at, start_seqno, ..next };
         builder.push(Effect::Log(LogEvent::journal_only("bootstrap.started", json!({ "epoch": epoch }))));
         builder.update_state(|state| {

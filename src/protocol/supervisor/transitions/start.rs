@@ -77,6 +77,13 @@ impl Transitions<'_> {
             let event = LogEvent::warn("data.quarantine_planned", &[("reason", allowed)]);
             return vec![Effect::Log(event), Effect::QuarantineDatadir(reason)];
         }
+        // The position of an inconsistent member is exact only if the join rule has found it so.
+        let inputs = &match *allowed {
+            JoinAllowed::Behind { position } if self.state.data.is_inconsistent() => {
+                ServerStartInputs { position: Some(position), ..*inputs }
+            }
+            _ => *inputs,
+        };
         let mut builder = self.effect_builder();
         // Persist the pending join first. It shows that the join rule passed, and explains the state of the files if
         // the transfer is interrupted.

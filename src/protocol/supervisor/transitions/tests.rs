@@ -108,6 +108,7 @@ fn bootstrap_request(expect: Option<u64>, forced: bool) -> BootstrapRequest {
         expected_position: expect.map(position_at),
         proof,
         forced,
+        failed_ddl_seqno: None,
         excluded,
         epochs,
     }

@@ -40,6 +40,17 @@ fn bootstrap_of_an_inconsistent_member_must_name_every_member_with_data() {
 }
 
 #[test]
+fn ddl_that_failed_everywhere_bootstraps_the_highest_position_only_if_every_member_is_seen() {
+    let removed = |index, seqno| reachable(removed_over_ddl(index, 40, seqno));
+    let proof = prove_unfenced(&[removed(0, 40), removed(1, 46), removed(2, 40)]).unwrap();
+    assert_eq!((proof.member(), proof.position()), ("mysql/1", Some(position_at(46))));
+    assert_eq!(BootstrapRequest::from_proof(&proof, Uuid::from_u128(9)).unwrap().failed_ddl_seqno, Some(40));
+    assert!(prove_unfenced(&[removed(0, 40), removed(1, 46), unreachable_peer(2)]).is_err());
+    assert!(prove_unfenced(&[removed(0, 40), removed(1, 46), reachable(down_member(2, 40))]).is_err());
+    assert!(prove_fenced(&[removed(0, 40), removed(1, 46), removed(2, 40)]).is_err());
+}
+
+#[test]
 fn refusal_names_the_blocking_members() {
     let ahead = BootstrapRefused::IneligibleMemberAhead(blockers_of_third(Some(MemberBlockerOrLoss::AtPosition(
         down_with_upper_bound(2, 10).position_status,

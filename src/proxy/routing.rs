@@ -1,7 +1,7 @@
 //! Decides where a proxy sends the clients of the writer port. The members choose the writer, so a wrong decision can
 //! only send a client to a read-only server.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use protocol::types::writer::{WriterPhase, WriterStatus};
 
@@ -9,9 +9,9 @@ use protocol::types::writer::{WriterPhase, WriterStatus};
 /// them. Must match `hold_ms` in `haproxy.cfg`.
 pub const HOLD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time for which a term counts after its member has stopped reporting one. A former writer notices sooner that it is
-/// cut off (`evs.inactive_timeout`). Terms are not kept for longer, because a restore lowers them.
-pub const TERM_MEMORY: Duration = Duration::from_secs(20);
+/// Time for which a term counts after its member has stopped reporting one. Terms are not kept for longer, because
+/// a restore lowers them.
+const TERM_MEMORY: Duration = Duration::from_secs(20);
 
 /// The result of the last request to a member's agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,6 +27,36 @@ pub enum AgentReport {
     Status(WriterStatus),
 }
 
+/// The last term that a member has reported.
+#[derive(Debug, Clone, Copy)]
+pub struct ReportedTerm {
+    term: u64,
+    at: Instant,
+    /// Whether another member has since advanced beyond it. This has no time limit: a former writer that is stuck in a
+    /// change of view keeps its term, and answers reads, for as long as Galera needs.
+    is_superseded: bool,
+}
+
+impl ReportedTerm {
+    /// Records that the member at `position` in `terms` has reported `term`.
+    pub fn record(terms: &mut [Option<ReportedTerm>], position: usize, term: u64, now: Instant) {
+        let Some(own) = terms.get_mut(position) else { return };
+        let has_advanced = own.is_some_and(|last| last.term < term);
+        let is_superseded = own.is_some_and(|last| last.term == term && last.is_superseded);
+        *own = Some(ReportedTerm { term, at: now, is_superseded });
+        terms.iter_mut().flatten().for_each(|other| other.is_superseded |= has_advanced && other.term < term);
+    }
+
+    /// Returns the term if it was reported within [`TERM_MEMORY`].
+    pub fn recent(self, now: Instant) -> Option<u64> {
+        (now < self.at + TERM_MEMORY).then_some(self.term)
+    }
+
+    pub fn is_superseded(self) -> bool {
+        self.is_superseded
+    }
+}
+
 /// What a proxy knows about one member.
 #[derive(Debug, Clone)]
 pub struct MemberLink<'a> {
@@ -34,6 +64,8 @@ pub struct MemberLink<'a> {
     pub report: &'a AgentReport,
     /// The last term that the member has reported within [`TERM_MEMORY`].
     pub recent_term: Option<u64>,
+    /// See [`ReportedTerm`].
+    pub is_term_superseded: bool,
     pub is_sql_port_open: bool,
 }
 
@@ -60,7 +92,8 @@ pub fn choose_route<'a>(members: &[MemberLink<'a>], current: Option<&str>) -> Wr
     // If the writer crashes, the only report left may be that of its predecessor, which still takes itself for the writer.
     let highest_term = members.iter().filter_map(|link| link.recent_term).max();
     let is_current = |status: &&WriterStatus| status.term.is_none() || status.term >= highest_term;
-    let statuses = || members.iter().filter_map(MemberLink::status).filter(is_current);
+    let statuses =
+        || members.iter().filter(|link| !link.is_term_superseded).filter_map(MemberLink::status).filter(is_current);
     let writer = match statuses().filter(|status| status.term.is_some()).max_by_key(|status| status.term) {
         Some(newest) => newest.holder.as_deref(),
         // No agent can read the record, which does not show that the writer has changed.
@@ -103,6 +136,7 @@ mod tests {
             name: NAMES[i],
             report: &reports[i],
             recent_term: None,
+            is_term_superseded: false,
             is_sql_port_open: i > 0 || is_first_port_open,
         };
         vec![link(0), link(1)]
@@ -148,6 +182,27 @@ mod tests {
         assert_eq!(choose_route(&members, Some("mysql/1")), Serve("mysql/0"), "after a restore");
         members[1].recent_term = Some(2);
         assert_eq!(choose_route(&members, Some("mysql/1")), Nowhere);
+        (members[0].is_term_superseded, members[1].recent_term) = (true, None);
+        assert_eq!(choose_route(&members, None), Nowhere, "the former writer is stuck for longer");
+    }
+
+    #[test]
+    fn term_stays_superseded_until_its_member_reports_another() {
+        let rows: [(&[_], _, _); 6] = [
+            (&[(0, 7), (1, 7), (1, 8)], true, "a failover"),
+            (&[(0, 7), (1, 7), (1, 8), (0, 7)], true, "the former writer has not noticed"),
+            (&[(0, 7), (1, 7), (1, 8), (0, 8)], false, "it has caught up"),
+            (&[(0, 7), (1, 7), (1, 8), (0, 3)], false, "a restore"),
+            (&[(0, 7), (1, 7), (0, 1), (1, 7)], false, "the record was dropped, and a standby lags"),
+            (&[(0, 1), (1, 7)], false, "the same, seen by a new proxy"),
+        ];
+        check_all_rows(rows, |(reports, expected, case)| {
+            let mut terms = [None; 2];
+            reports
+                .iter()
+                .for_each(|(position, term)| ReportedTerm::record(&mut terms, *position, *term, Instant::now()));
+            assert_eq!(terms[0].is_some_and(ReportedTerm::is_superseded), expected, "{case}");
+        });
     }
 
     #[test]

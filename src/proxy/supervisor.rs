@@ -16,7 +16,7 @@ use protocol::types::writer::WriterStatus;
 
 use super::agent_watch::watch_agent;
 use super::config::ProxyConfig;
-use super::routing::{AgentReport, MemberLink, TERM_MEMORY, WriterRoute, choose_route, should_hold_clients};
+use super::routing::{AgentReport, MemberLink, ReportedTerm, WriterRoute, choose_route, should_hold_clients};
 use super::{haproxy, lifecycle};
 
 /// Maximum interval between polls of HAProxy. A reloaded HAProxy holds its clients until the next poll.
@@ -62,7 +62,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
                 ProxyEvent::Report(position, report) => {
                     if let Some(member) = monitor.members.get_mut(position) {
                         if let AgentReport::Status(WriterStatus { term: Some(term), .. }) = report {
-                            member.last_term = Some((term, Instant::now()));
+                            ReportedTerm::record(&mut monitor.terms, position, term, Instant::now());
                         }
                         member.report = report;
                     }
@@ -122,7 +122,6 @@ pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
 
 struct WatchedMember {
     report: AgentReport,
-    last_term: Option<(u64, Instant)>,
     reaches_sql: Arc<AtomicBool>,
 }
 
@@ -131,6 +130,8 @@ struct HaproxyMonitor<'a> {
     config: &'a ProxyConfig,
     /// In the order of the configuration.
     members: Vec<WatchedMember>,
+    /// In the same order.
+    terms: Vec<Option<ReportedTerm>>,
     /// The member that clients were last sent to, and when.
     last_served: (Option<&'a str>, Instant),
     /// The member that the last poll sent new clients to. A reload of HAProxy resets its weight.
@@ -149,10 +150,11 @@ impl<'a> HaproxyMonitor<'a> {
             let (reaches_sql, events) = (Arc::new(AtomicBool::new(true)), events.clone());
             let on_report = move |report| events.send(ProxyEvent::Report(position, report)).is_ok();
             watch_agent(config, member, Arc::clone(&reaches_sql), on_report)?;
-            members.push(WatchedMember { report: AgentReport::Pending, last_term: None, reaches_sql });
+            members.push(WatchedMember { report: AgentReport::Pending, reaches_sql });
         }
         Ok(HaproxyMonitor {
             config,
+            terms: vec![None; members.len()],
             members,
             last_served: (None, Instant::now()),
             writer: None,
@@ -179,11 +181,16 @@ impl<'a> HaproxyMonitor<'a> {
     fn update_routing(&mut self) -> Result<()> {
         let (config, snapshot) = (self.config, haproxy::fetch_snapshot(self.config)?);
         let mut links = Vec::new();
-        for (member, watched) in config.members.iter().zip(&self.members) {
+        for ((member, watched), term) in config.members.iter().zip(&self.members).zip(&self.terms) {
             let is_sql_port_open = snapshot.is_sql_port_open(member);
             watched.reaches_sql.store(is_sql_port_open, Ordering::Relaxed);
-            let recent_term = watched.last_term.filter(|(_, at)| at.elapsed() < TERM_MEMORY).map(|(term, _)| term);
-            links.push(MemberLink { name: &member.name, report: &watched.report, recent_term, is_sql_port_open });
+            links.push(MemberLink {
+                name: &member.name,
+                report: &watched.report,
+                recent_term: term.and_then(|term| term.recent(Instant::now())),
+                is_term_superseded: term.is_some_and(ReportedTerm::is_superseded),
+                is_sql_port_open,
+            });
         }
         let current = config.members.iter().find(|member| snapshot.is_served_by(member));
         let route = choose_route(&links, current.map(|member| member.name.as_str()).or(self.writer));

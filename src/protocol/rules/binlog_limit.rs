@@ -1,6 +1,6 @@
 //! Limits the total size of a member's binary logs. MariaDB 10.11 deletes them only by age.
 //!
-//! The oldest files are purged first. Files that the `backup` job has not archived yet are kept beyond the limit, until
+//! The oldest files are purged first, and even below the limit if the disk is about to fill. Files that the `backup` job has not archived yet are kept beyond the limit, until
 //! the disk is about to fill. They are then purged too: a gap in the binlog archive ends with the next full backup,
 //! which the job takes automatically, whereas full disks stop all writes.
 
@@ -54,14 +54,17 @@ pub fn plan_binlog_purge(
             (remaining, excess) = (remaining - file.bytes, excess + 1);
         }
     }
-    if excess == 0 {
+    if excess == 0 && !host.is_disk_about_to_fill() {
         return None;
     }
     // The archiver resumes by finding the last archived commit in the local files, so the newest archived file stays.
     let archived = unarchived_secs
-        .map_or(excess, |secs| closed.iter().take_while(|file| file.age_secs > secs).count().saturating_sub(1));
+        .map_or(closed.len(), |secs| closed.iter().take_while(|file| file.age_secs > secs).count().saturating_sub(1));
     let name = |index: usize| files.get(index).map(|file| file.name.clone());
     match archived {
+        0 if excess == 0 => None,
+        // One file at a time, until the disk has room again.
+        _ if excess == 0 => name(1).map(BinlogPurge::Purge),
         _ if archived >= excess => name(excess).map(BinlogPurge::Purge),
         0 if host.is_disk_about_to_fill() => name(excess).map(BinlogPurge::PurgeUnarchived),
         0 => Some(BinlogPurge::AwaitArchive),
@@ -94,7 +97,9 @@ mod tests {
             (3, Some(450), 5, Some(AwaitArchive), "the archive is behind"),
             (3, Some(u64::MAX), 5, Some(AwaitArchive), "nothing has been archived"),
             (3, Some(450), 4, Some(PurgeUnarchived("3".into())), "the disk is about to fill"),
-            (6, Some(450), 0, None, "other files fill the disk"),
+            (6, Some(450), 0, None, "other files fill the disk, and the archive is behind"),
+            (6, Some(350), 4, Some(Purge("1".into())), "other files fill the disk, and the archive has the oldest"),
+            (6, None, 4, Some(Purge("1".into())), "other files fill the disk, and there is no archive"),
         ];
         check_all_rows(rows, |(percent, unarchived, free_gib, expected, case)| {
             let host =

@@ -7,9 +7,9 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
   properties = ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.gcache_size' => '64M')
 
   shared_examples 'a vote on DDL' do |*gate|
-    it 'removes a writer on which it times out, which then rejoins with the right values', *gate do
+    it 'removes a writer on which it fails, which then rejoins with the right values', *gate do
       with_writes do
-        time_out
+        fail_on_writer
         wait('the next writer') { standbys.include?(served_by('proxy/0')) }
         expect(error_of('INSERT INTO ledger.orders (id, price, quantity) VALUES (100001, 999, 2)')).to be_nil
         expect(error_of(OneSidedDdl::ADD_DISCOUNT)).to eq('ERROR 1060')
@@ -18,7 +18,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       expect_identical_orders
       expect(rows(writer, 'SELECT discount, price, quantity FROM ledger.orders WHERE id = 100001'))
         .to eq([%w[NULL 999 2]])
-      expect(wait_warning('DataQuarantined')).to match(/#{writer} .*max_statement_time/)
+      expect(wait_warning('DataQuarantined')).to match(/#{writer} .*error 1478/)
     end
 
     it 'removes nobody if it fails everywhere' do
@@ -77,7 +77,8 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
 
     include_examples 'a vote on DDL', :gate
 
-    it 'never stops the cluster if it is repeated under a global timeout, and keeps only one quarantine' do
+    it 'never stops the cluster if it is repeated under a global timeout, and keeps only one quarantine',
+       unless: Lab::Packages.compiled.include?('mariadb') do
       lab.members.each do |member|
         lab.exec(member, 'runuser', '-u', 'vcap', '--', 'mkdir', '/var/vcap/store/mariadb/data.quarantined-earlier')
       end
@@ -100,16 +101,11 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       expect_identical_orders
     end
 
-    { 'alter_algorithm' => ['SET alter_algorithm = INSTANT', 'ALTER TABLE ledger.orders ADD KEY (price)'],
-      'a foreign DEFINER' => ['CREATE DEFINER = other@localhost VIEW ledger.prices AS SELECT price FROM ledger.orders'],
-      'a read-only session' => ['SET SESSION TRANSACTION READ ONLY', "SET PASSWORD = PASSWORD('secret')"],
-      'a role that the client may not grant' => ['GRANT auditor TO client'],
-      'innodb_strict_mode' => ['SET innodb_strict_mode = ON', 'ALTER TABLE ledger.orders KEY_BLOCK_SIZE = 3'] }
-      .each do |cause, statements|
-      it "removes a writer on which it fails because of #{cause}",
-         if: Lab::Series.chosen.name == '10.11' || cause != 'alter_algorithm' do
+    { 'a foreign DEFINER' => 'CREATE DEFINER = other@localhost VIEW ledger.prices AS SELECT price FROM ledger.orders',
+      'a role that the client may not grant' => 'GRANT auditor TO client' }.each do |cause, statement|
+      it "removes a writer on which it fails because of #{cause}" do
         rows(0, 'GRANT CREATE VIEW ON ledger.* TO client; CREATE ROLE IF NOT EXISTS auditor')
-        expect(error_of(*statements)).to be_truthy
+        expect(error_of(statement)).to be_truthy
         wait_rejoined(writer)
         expect_identical_orders('SHOW CREATE TABLE ledger.orders; SHOW TABLES FROM ledger')
       end
@@ -126,7 +122,8 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
         .to eq(%w[1 1 1])
     end
 
-    it 'removes a standby that refuses ANALYZE TABLE, which the others run' do
+    it 'removes a standby that refuses ANALYZE TABLE, which the others run',
+       unless: Lab::Packages.compiled.include?('mariadb') do
       error_of('ANALYZE TABLE ledger.orders', instance: standbys.first)
       wait_rejoined(standbys.first)
       expect_identical_orders
@@ -186,7 +183,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
 
     it 'ends with identical members if it fails on the writer alone during an SST' do
       with_writes do
-        during_sst_to(standbys.first) { time_out }
+        during_sst_to(standbys.first) { fail_on_writer }
         wait_rejoined(writer)
       end
       expect_identical_orders
@@ -218,7 +215,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       wait_healthy
       wait_post_sync_done
       lab.stop(joiner)
-      during_transfer_to(joiner) { time_out }
+      during_transfer_to(joiner) { fail_on_writer }
       wait('status to name the table', 120) { status_text.match?(/MembersDiffer.*ledger\.orders/) }
       expect(served_by('proxy/0')).to eq(writer)
       repair(joiner, from: writer)

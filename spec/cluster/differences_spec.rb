@@ -39,12 +39,21 @@ RSpec.describe 'the differences from one server', :gate do
     CREATE PROCEDURE note(n INT) INSERT INTO notes VALUES (n)
     CALL note(NEXTVAL(tickets))
   CALL
+  session_algorithm = Replay::KnownDifference.new('algorithm', 'cases' => [<<~ALTER]).reduced_cases.first
+    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
+    SET alter_algorithm = INSTANT
+    ALTER TABLE orders ADD KEY (total)
+  ALTER
 
   context "with the release's settings on #{build}" do
     with_servers
 
     it 'do not include failed statements, or a crash in CALL' do
       expect([*failed_statements, call_with_sequence].flat_map { |steps| findings_of(steps) }.join("\n")).to eq('')
+    end
+
+    it "do not include DDL that the session's alter_algorithm refuses" do
+      expect(findings_of(session_algorithm).join("\n")).to eq('')
     end
 
     Replay::KnownDifference.all.each do |known|

@@ -102,6 +102,8 @@ RSpec.describe 'Property validation', type: :rendering do
       *%w[binlog_do_db binlog-ignore-db loose-binlog-ign].map do |name|
         [mysqld.(name => 'shop'), /#{name}: must not be set: Galera would not replicate/]
       end,
+      [mysqld.('maximum-alter-algorithm' => 'INSTANT'), /must not be set: DDL that it refuses/],
+      [mysqld.('wsrep_forced_binlog_format' => 'STATEMENT'), /must not be set: Galera must replicate rows/],
       *%w[wsrep_auto_increment_control auto-increment-increment auto_increment_offset].map do |name|
         [mysqld.(name => 1), /#{name}: must not be set: applications rely on consecutive IDs/]
       end,

@@ -8,6 +8,8 @@ require_relative 'writer_helpers'
 module OneSidedDdl
   ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD KEY (price), ALGORITHM=COPY'
   SHORT_TIMEOUT = 0.1
+  # An applier only warns about this block size. Unlike a timeout, it has that effect on the shipped servers too.
+  FAILS_ON_WRITER = ['SET innodb_strict_mode = ON', "#{ADD_DISCOUNT}, KEY_BLOCK_SIZE = 3"].freeze
 
   def self.included(group)
     group.include WriterHelpers
@@ -47,9 +49,7 @@ module OneSidedDdl
 
   # The writer closes its sessions as it leaves, so the client may get a lost connection instead of the statement's
   # error.
-  def time_out(statement = ADD_DISCOUNT)
-    expect(error_of("SET max_statement_time = #{SHORT_TIMEOUT}", statement)).to be_truthy
-  end
+  def fail_on_writer = expect(error_of(*FAILS_ON_WRITER)).to(be_truthy)
 
   # Writes through the proxies while the block runs, so that transactions queue behind each DDL statement.
   def with_writes

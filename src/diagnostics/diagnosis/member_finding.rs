@@ -533,7 +533,6 @@ pub(super) fn describe_ddl_error(error: u16) -> String {
     let cause = match error {
         1317 | 1969 => ": max_statement_time was exceeded",
         1227 | 1698 => ": the client lacked a privilege, so check the definers and role grants that it created",
-        1845 | 1846 => ": the session's alter_algorithm does not allow it",
         1021 | 1114 | 1878 => ": a disk is full",
         _ => "",
     };

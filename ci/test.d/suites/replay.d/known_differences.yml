@@ -134,20 +134,6 @@ ddl-timeout:
     SET max_statement_time = 0.02
     ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY
 
-ddl-refused-by-alter-algorithm:
-  builds: [debian-10.11, shipped-10.11]
-  patterns:
-  - {kind: removed, detail: '\Awriter: error 184[56]', settings: alter_algorithm}
-  cases:
-  - |
-    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
-    SET alter_algorithm = INSTANT
-    ALTER TABLE orders ADD KEY (total)
-  instead:
-  - |
-    CREATE TABLE orders (id INT PRIMARY KEY, total INT)
-    ALTER TABLE orders ADD KEY (total), ALGORITHM = INSTANT
-
 ddl-refused-by-session-setting:
   patterns:
   - {kind: removed, detail: '\Awriter: error (1005|1118|1478)', settings: innodb_strict_mode}

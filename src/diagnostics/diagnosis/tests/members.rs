@@ -528,7 +528,6 @@ fn removed_member_reports_why_it_left() {
 fn ddl_error_is_explained_if_it_can_occur_on_some_members_only() {
     let rows = [
         (1227, "error 1227: the client lacked a privilege, so check the definers and role grants that it created"),
-        (1846, "error 1846: the session's alter_algorithm does not allow it"),
         (1114, "error 1114: a disk is full"),
         (1064, "error 1064"),
     ];

@@ -25,6 +25,39 @@ child-locks-parent:
     DELETE FROM items WHERE id = 1
     other> UPDATE orders SET total = 0 WHERE id = 1
 
+savepoint-crash:
+  patterns:
+  - {kind: crash, last_statement: '\Arollback\s+(work\s+)?to\s', detail: '\Awriter: got signal 11', schema: 'SEQUENCE=1|temporary'}
+  cases:
+  - |
+    CREATE SEQUENCE tickets NOCACHE
+    CREATE TABLE orders (id INT PRIMARY KEY DEFAULT NEXTVAL(tickets))
+    BEGIN
+    SAVEPOINT nested
+    INSERT INTO orders VALUES ()
+    ROLLBACK TO nested
+    INSERT INTO orders VALUES ()
+    COMMIT
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    BEGIN
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    SAVEPOINT nested
+    INSERT INTO orders VALUES (1)
+    ROLLBACK TO nested
+    INSERT INTO orders VALUES (2)
+    COMMIT
+  instead:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    BEGIN
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    INSERT INTO orders VALUES (3)
+    SAVEPOINT nested
+    INSERT INTO orders VALUES (1)
+    ROLLBACK TO nested
+    COMMIT
+
 unchecked-bulk-insert:
   patterns:
   - kind: [member_rows, removed]

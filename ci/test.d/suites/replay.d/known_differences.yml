@@ -63,7 +63,7 @@ unchecked-bulk-insert:
   - kind: [member_rows, removed]
     after_error: true
     statement: '\A(insert|load|replace)'
-    settings: '\A(?=.*unique_checks\s*=\s*(0|off))(?=.*foreign_key_checks\s*=\s*(0|off))'
+    settings: '\A(?=.*unique_checks\s*=\s*(0|off)(?!.*unique_checks))(?=.*foreign_key_checks\s*=\s*(0|off)(?!.*foreign_key_checks))'
   cases:
   - |
     CREATE TABLE imported (id INT PRIMARY KEY)
@@ -139,7 +139,7 @@ no-primary-key:
 
 ddl-in-session-time-zone:
   patterns:
-  - {kind: [member_rows, member_definitions], last_statement: '\A(create|alter)\s', settings: time_zone, schema: 'timestamp|datetime|varchar'}
+  - {kind: [member_rows, member_definitions], last_statement: '\A(create|alter)\s', settings: time_zone, detail: '\nstandby: [^\n]*(\d{4}-\d\d-\d\d|\d{8})[^\n]*\nwriter: [^\n]*(\d{4}-\d\d-\d\d|\d{8})'}
   cases:
   - |
     CREATE TABLE orders (id INT PRIMARY KEY)
@@ -159,7 +159,7 @@ ddl-in-session-time-zone:
 
 ddl-timeout:
   patterns:
-  - {kind: removed, detail: '\A(writer: error 1969|.*standby: error 1969)'}
+  - {kind: removed, last_statement: '\A(?!insert|replace|update|delete|select|load|commit)', detail: '\A(writer: error 1969|.*standby: error 1969)'}
   cases:
   - |
     CREATE TABLE orders (id INT PRIMARY KEY)
@@ -179,7 +179,7 @@ ddl-refused-by-session-setting:
 
 ddl-denied-after-replication:
   patterns:
-  - {kind: removed, detail: '\Awriter: error (1044|1142|1227|1370|1698)'}
+  - {kind: removed, last_statement: '\A(?!insert|replace|update|delete|select|load|commit)', detail: '\Awriter: error (1044|1142|1227|1370|1698)'}
   cases:
   - |
     CREATE DEFINER = someone@localhost VIEW recent AS SELECT 1
@@ -225,7 +225,7 @@ ddl-on-read-only-server:
 generated-values-in-ddl:
   patterns:
   - kind: member_rows
-    last_statement: '\Aalter\s+table.*\badd\b.*(default.*(uuid|rand|user|@|(now|current_timestamp)\s*\(\d?\))|auto_increment)'
+    last_statement: '\Aalter\s+table.*\badd\b.*(default[^,]*(@|\b(uuid\w*|rand|\w*user|now|current_timestamp)\s*\(|current_user)|auto_increment)'
   cases:
   - |
     CREATE TABLE customers (id INT PRIMARY KEY)
@@ -252,7 +252,7 @@ generated-values-in-ddl:
 
 ddl-with-temporary-table:
   patterns:
-  - {kind: [removed, member_definitions], last_statement: '\Arename\s+table', detail: 'standby: error 1146|(standby|writer): missing'}
+  - {kind: [removed, member_definitions], last_statement: '\Arename\s+table', detail: 'standby: error 1146|(standby|writer): missing', schema: temporary}
   - {kind: removed, detail: '\Awriter: error (1352|1361|1733)'}
   - {kind: member_definitions, last_statement: '\Adrop\s+sequence', detail: 'writer: missing'}
   cases:
@@ -358,7 +358,7 @@ failed-copy-or-replacement:
 
 copy-without-default-null:
   patterns:
-  - {kind: member_definitions, last_statement: '\Acreate\s.*\bselect\b', detail: '\nstandby: [^\n]* DEFAULT NULL[^\n]*\nwriter: (?![^\n]*DEFAULT NULL)  `'}
+  - {kind: member_definitions, last_statement: '\Acreate\s.*\bselect\b', detail: '\nstandby: (  `[^\n]*?) DEFAULT NULL[^\n]*\nwriter: \1(?![^\n]*DEFAULT NULL)(,| /|$)'}
   cases:
   - |
     CREATE TABLE orders (id INT PRIMARY KEY, customer INT NOT NULL)
@@ -463,7 +463,7 @@ versioned-history:
   - {kind: member_rows, last_statement: '\Aalter\s+table.*add\s+system\s+versioning'}
   - {kind: member_rows, statement: '\A(update|delete)', schema: 'ON (DELETE|UPDATE) (CASCADE|SET NULL).*WITH SYSTEM VERSIONING'}
   - {kind: removed, statement: '\A(update|delete)', detail: 'standby: error 1032', schema: 'ON (DELETE|UPDATE) (CASCADE|SET NULL).*WITH SYSTEM VERSIONING'}
-  - {kind: member_rows, schema: 'bigint\(20\) unsigned GENERATED ALWAYS AS ROW START'}
+  - {kind: member_rows, detail: '\|18446744073709551615|\d\|\d+\z', schema: 'bigint\(20\) unsigned GENERATED ALWAYS AS ROW START'}
   cases:
   - |
     CREATE TABLE orders (id INT PRIMARY KEY)

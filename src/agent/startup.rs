@@ -65,7 +65,10 @@ pub(crate) fn start_threads(
     let credentials = BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref())
         .with_monitoring(config.monitoring_password.as_ref());
     let consistency = Arc::new(ConsistencyStore::open(&member_config.paths.state_dir));
-    let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency))?;
+    // Without proxies, the role says nothing about where clients write.
+    let status = member_config.single_writer.then(|| writer.status.clone());
+    let holder = move || status.as_ref()?.borrow().as_ref()?.holder.clone();
+    let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency), holder)?;
     let agent = Arc::new(AgentState {
         causal_reader: CausalReader::spawn(&member_config)?,
         member_config,

@@ -20,7 +20,7 @@ impl ConsistencyStore {
         let record = CONSISTENCY_RECORD.load(state_dir).ok().flatten().unwrap_or_else(|| {
             let ConsistencyStatus { differences, last_data_check, admin_account_missing, .. } =
                 read_consistency_status(state_dir);
-            ConsistencyRecord { differences, last_data_check, admin_account_missing }
+            ConsistencyRecord { differences, last_data_check, admin_account_missing, ..ConsistencyRecord::default() }
         });
         ConsistencyStore { state_dir: state_dir.to_owned(), record: Mutex::new(record) }
     }

@@ -44,11 +44,15 @@ impl<'a> ReportedDifferences<'a> {
         sides
     }
 
-    fn separates(&self, one: &String, other: &String) -> bool {
-        self.listed.iter().any(|difference| {
-            let group_of = |member| difference.groups.iter().position(|group| group.contains(member));
-            group_of(one).zip(group_of(other)).is_some_and(|(first, second)| first != second)
-        })
+    /// Returns the reference of the differences in definitions, if they have only one.
+    pub fn reference(&self) -> Option<&'a String> {
+        let mut references = self.listed.iter().filter_map(|difference| difference.reference.as_ref());
+        let first = references.next()?;
+        references.all(|other| other == first).then_some(first)
+    }
+
+    fn separates(&self, one: &str, other: &str) -> bool {
+        self.listed.iter().any(|difference| difference.separates(one, other))
     }
 }
 

@@ -17,6 +17,7 @@ use crate::rules::eviction::ViewMembership;
 use crate::state::{AppliedBeforeViewCheckpoint, KnownMember, MemberState, MemberStateFields, PendingEpoch};
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
+use crate::types::consistency::{Difference, DifferenceKind};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::epoch::{Epoch, EpochHistory, RestoreRecord};
 use crate::types::fence::Fence;
@@ -298,11 +299,13 @@ impl Observation {
 
     /// Records a difference in which this member is outside the majority.
     pub fn differing(mut self) -> Observation {
-        self.consistency.differences.push(crate::types::consistency::Difference {
-            kind: crate::types::consistency::DifferenceKind::Rows,
+        self.consistency.differences.push(Difference {
+            kind: DifferenceKind::Rows,
             object: "table shop.orders".into(),
             detail: "id 1 to 2".into(),
             groups: vec![vec!["a".into(), "b".into()], vec![self.member.name.clone()]],
+            column_groups: Vec::new(),
+            reference: None,
             detected_at: galera::timestamp::Timestamp(0),
         });
         self
@@ -589,5 +592,30 @@ pub fn removed_over_ddl(index: u32, ddl_seqno: u64, seqno: u64) -> Observation {
         o.member_state.mark_ddl_failed(crate::state::FailedDdl { seqno: ddl_seqno, error: None });
         o.position_status =
             PositionStatus::unknown(UnknownPositionReason::Inconsistent, "").with_upper_bound(Some(position_at(seqno)));
+    })
+}
+
+/// Returns a difference in the columns of `shop.orders` between these groups of members.
+pub fn column_difference(groups: &[&[u32]], reference: Option<u32>) -> Difference {
+    let name = |index: &u32| format!("mysql/{index}");
+    let groups: Vec<Vec<String>> = groups.iter().map(|group| group.iter().map(name).collect()).collect();
+    Difference {
+        kind: DifferenceKind::Definition,
+        object: "table shop.orders".into(),
+        detail: "other columns".into(),
+        column_groups: groups.clone(),
+        groups,
+        reference: reference.as_ref().map(name),
+        detected_at: galera::timestamp::Timestamp(0),
+    }
+}
+
+/// Returns three Synced members that all know of `difference`.
+pub fn members_with_difference(writer: u32, difference: &Difference) -> [Observation; 3] {
+    [0, 1, 2].map(|index| {
+        primary_of_three(index).with(|o| {
+            o.writer = Some(writer_status(index, Some(writer)));
+            o.consistency.differences = vec![difference.clone()];
+        })
     })
 }

@@ -38,7 +38,7 @@ metrics! {
     DIFFERENCES = gauge "mariadb_galera_differences" [kind]
         "Number of differences between the members that this agent knows of. The kind is definition or rows.";
     MEMBER_DIFFERS = gauge "mariadb_galera_member_differs" []
-        "1 if this member is outside the majority for some difference or lacks the administrator account, otherwise 0.";
+        "1 if this member has other rows than the majority, other definitions than the reference, or lacks the administrator account, otherwise 0.";
     DATA_CHECK_TIMESTAMP_SECONDS = gauge "mariadb_galera_data_check_timestamp_seconds" []
         "Unix time at which the last data check finished. Absent if this member knows of no data check.";
     DATA_CHECK_RESULT = gauge "mariadb_galera_data_check_result" [result]

@@ -30,6 +30,7 @@ use mysql::prelude::Queryable;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
+use protocol::rules::data_rank::{DataRank, rank_in_status};
 
 use crate::binlog::LOCAL_GTID_DOMAIN_ID;
 use crate::binlog::local_files::{BinlogFilesSnapshot, BinlogRange};
@@ -79,7 +80,7 @@ pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) 
             context.member.cluster.name, context.repository
         ));
         let status = host::state::consistency_file::read_consistency_status(&context.member.paths.state_dir);
-        if status.admin_account_missing || status.differences.iter().any(|d| d.is_outside_majority(local_name)) {
+        if rank_in_status(&status, local_name) != DataRank::Agrees {
             print_wrapped(&format!(
                 "Warning: the data of {local_name} differs from that of other members, and the backup will contain \
                  this member's version. For details, run `galera-ctl status`."

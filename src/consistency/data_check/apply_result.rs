@@ -38,7 +38,8 @@ fn apply_comparison(differences: &mut Vec<Difference>, new: TableComparison, mem
     differences.retain(|old| !is_same_table(old));
     if new.groups.len() > 1 {
         let TableComparison { groups, detail, .. } = new;
-        differences.push(Difference { kind: DifferenceKind::Rows, object, detail, groups, detected_at });
+        let (kind, column_groups, reference) = (DifferenceKind::Rows, Vec::new(), None);
+        differences.push(Difference { kind, object, detail, groups, column_groups, reference, detected_at });
     }
 }
 

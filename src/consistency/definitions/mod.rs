@@ -1,16 +1,18 @@
 //! Continuously compares the members' definitions. Each agent scans its own member, fetches the digests of its peers,
 //! and confirms a mismatch with causal reads before it stores a difference.
 
+mod reference;
 mod rules;
 mod scan;
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
+use host::mariadbd::datadir::DataDir;
 use host::{clock, log, sql};
 use mysql::Conn;
 use mysql::prelude::Queryable;
@@ -18,6 +20,7 @@ use protocol::compatibility::RELEASE;
 use protocol::types::cluster_topology::Member;
 use serde::{Deserialize, Serialize};
 
+use self::reference::{LastWriters, RecentWriters, WriterSighting};
 use self::rules::{Objects, ObjectsByMember};
 use self::scan::Scanner;
 use crate::altered_tables::TableDigests;
@@ -50,6 +53,12 @@ pub struct DefinitionsResponse {
     member: String,
     /// Release, server version, state UUID and view number. Members are compared only if these are equal.
     comparison_context: String,
+    /// The `wsrep_gcomm_uuid` of the member's server.
+    server: String,
+    /// See [`ConsistencyRecord::data_ids`](protocol::types::consistency::ConsistencyRecord::data_ids).
+    data_id: Option<u64>,
+    /// For an agent that has just started, and so remembers no writers.
+    last_writers: LastWriters,
     total: String,
     objects: Option<Objects>,
 }
@@ -60,17 +69,25 @@ pub struct DefinitionMonitor {
     config: MemberConfig,
     scanner: Mutex<Scanner>,
     last_scan: Mutex<Option<Arc<DefinitionsResponse>>>,
+    last_writers: Mutex<LastWriters>,
+    store: Arc<ConsistencyStore>,
 }
 
 impl DefinitionMonitor {
-    /// Starts the thread that keeps the definition differences in `store` up to date.
-    pub fn spawn(config: MemberConfig, store: Arc<ConsistencyStore>) -> Result<Arc<DefinitionMonitor>> {
-        let monitor = Arc::new(DefinitionMonitor { config, scanner: Mutex::default(), last_scan: Mutex::default() });
+    /// Starts the thread that keeps the definition differences in `store` up to date. `writer` returns the member that
+    /// holds the role.
+    pub fn spawn(
+        config: MemberConfig,
+        store: Arc<ConsistencyStore>,
+        writer: impl Fn() -> Option<String> + Send + 'static,
+    ) -> Result<Arc<DefinitionMonitor>> {
+        let (scanner, last_scan, last_writers) = Default::default();
+        let monitor = Arc::new(DefinitionMonitor { config, scanner, last_scan, last_writers, store });
         let shared = Arc::clone(&monitor);
         std::thread::Builder::new().name("definitions".into()).spawn(move || {
             let mut last_error = None;
             for cycle in 0.. {
-                let error = shared.compare_members(&store, cycle).err().map(|error| format!("{error:#}"));
+                let error = shared.compare_members(&writer, cycle).err().map(|error| format!("{error:#}"));
                 if let Some(reason) = error.as_ref().filter(|_| error != last_error) {
                     log::info("definitions.comparison_skipped", &[("reason", reason)]);
                 }
@@ -87,13 +104,16 @@ impl DefinitionMonitor {
             DefinitionsRequest::UnlessTotal(known) => {
                 let scan = self.last_scan.lock().unwrap_or_else(PoisonError::into_inner).clone();
                 let scan = scan.context("the definitions have not been scanned yet")?;
-                let DefinitionsResponse { member, comparison_context, total, objects } = &*scan;
-                let objects = objects.as_ref().filter(|_| total != known).cloned();
+                let DefinitionsResponse { member, comparison_context, server, data_id, last_writers, total, objects } =
+                    &*scan;
                 Ok(DefinitionsResponse {
                     member: member.clone(),
                     comparison_context: comparison_context.clone(),
+                    server: server.clone(),
+                    data_id: *data_id,
+                    last_writers: last_writers.clone(),
                     total: total.clone(),
-                    objects,
+                    objects: if total == known { None } else { objects.clone() },
                 })
             }
             DefinitionsRequest::Reread(names) => {
@@ -119,6 +139,10 @@ impl DefinitionMonitor {
         )
     }
 
+    fn last_writers(&self) -> MutexGuard<'_, LastWriters> {
+        self.last_writers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn connect(&self) -> Result<Conn> {
         sql::connect(&self.config.mariadb.socket, &self.config.mariadb.admin_user).map_err(sql::to_readable_error)
     }
@@ -133,76 +157,103 @@ impl DefinitionMonitor {
             std::thread::sleep(Duration::from_millis(20));
         };
         let comparison_context = query_comparison_context(connection)?;
+        let server = sql::query_name_value_pairs(connection, "SHOW GLOBAL STATUS LIKE 'wsrep_gcomm_uuid'")?;
+        if let Some(identity) = DataDir::new(&self.config.mariadb.data_dir).identity(&self.config.paths.state_dir) {
+            self.store.update(|record| record.record_own_data(&self.config.instance, identity))?;
+        }
         let objects = scanner.scan(connection, &self.config.mariadb, uncached)?;
         let digests: Vec<_> = objects.iter().map(|(name, version)| (name, &version.digest)).collect();
         let total = scan::digest(&serde_json::to_vec(&digests)?);
         Ok(DefinitionsResponse {
             member: self.config.instance.clone(),
             comparison_context,
+            server: server.into_iter().map(|(_, uuid)| uuid).collect(),
+            data_id: self
+                .store
+                .record()
+                .data_ids
+                .iter()
+                .find(|(name, _)| *name == self.config.instance)
+                .map(|(_, id)| *id),
+            last_writers: self.last_writers().clone(),
             total,
             objects: Some(objects),
         })
     }
 
-    fn scan_and_check_admin_account(&self, store: &ConsistencyStore) -> Result<DefinitionsResponse> {
+    fn scan_and_check_admin_account(&self) -> Result<DefinitionsResponse> {
         let mut connection = self.connect()?;
         connection.query_drop("SET SESSION wsrep_sync_wait = 0, lock_wait_timeout = 1")?;
         let is_missing = scan::is_admin_account_missing(&mut connection, &self.config.mariadb.admin_user)?;
-        store.update(|record| record.admin_account_missing = is_missing)?;
+        self.store.update(|record| record.admin_account_missing = is_missing)?;
         self.scan(&mut connection, &BTreeSet::new())
     }
 
-    fn compare_members(&self, store: &ConsistencyStore, cycle: usize) -> Result<()> {
+    fn compare_members(&self, writer: &impl Fn() -> Option<String>, cycle: usize) -> Result<()> {
+        let store = &self.store;
         let deployed: Vec<&str> = self.config.cluster.members.iter().map(|member| member.name.as_str()).collect();
         store.update(|record| rules::forget_removed_members(&mut record.differences, &deployed))?;
-        let scanned_at = clock::now();
-        let own = self.scan_and_check_admin_account(store).map(Arc::new);
+        let (scanned_at, earlier_writer) = (clock::now(), writer());
+        let own = self.scan_and_check_admin_account().map(Arc::new);
         *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner) = own.as_ref().ok().cloned();
         let own = own?;
         let (_, mut peers) = self.config.self_and_peers()?;
-        let responses =
-            self.ask_peers(&peers, &DefinitionsRequest::UnlessTotal(own.total.clone()), &own.comparison_context);
+        let mut responses = self.ask_peers(&peers, &DefinitionsRequest::UnlessTotal(own.total.clone()));
+        // Also of a peer that cannot be compared, for example during an upgrade.
+        let data_ids = responses.iter().filter_map(|response| Some((&response.member, response.data_id?)));
+        store.update(|record| data_ids.for_each(|(member, id)| record.record_data_id(member, id)))?;
+        responses.retain(|response| response.comparison_context == own.comparison_context);
+        for (member, sighting) in responses.iter().flat_map(|response| response.last_writers.clone()) {
+            self.last_writers().entry(member).or_insert(sighting);
+        }
+        let servers: BTreeMap<String, String> =
+            responses.iter().chain([&*own]).map(|it| (it.member.clone(), it.server.clone())).collect();
         let known = store.record().differences;
         if known.is_empty() && responses.iter().all(|response| response.total == own.total) {
+            self.remember_writer(earlier_writer, &servers, &own.comparison_context);
             return Ok(());
         }
-        peers.retain(|peer| responses.iter().any(|response| response.member == peer.name));
+        peers.retain(|peer| servers.contains_key(&peer.name));
         let cached = responses.into_iter().chain([(*own).clone()]);
         let cached = cached.map(|it| (it.member, it.objects.or_else(|| own.objects.clone()).unwrap_or_default()));
         let cached: ObjectsByMember = cached.collect();
         store.update(|record| rules::forget_dropped_tables(&mut record.differences, &cached, scanned_at))?;
         let suspects = select_batch(rules::find_suspects(&known, &cached), cycle);
         if suspects.is_empty() {
+            self.remember_writer(earlier_writer, &servers, &own.comparison_context);
             return Ok(());
         }
         let request = DefinitionsRequest::Reread(suspects.clone());
         let reread = || -> Result<ObjectsByMember> {
             std::thread::sleep(CONFIRMATION_PAUSE);
-            let mut responses = self.ask_peers(&peers, &request, &own.comparison_context);
-            responses.extend(
-                Some(self.answer(&request)?).filter(|response| response.comparison_context == own.comparison_context),
-            );
+            let mut responses = self.ask_peers(&peers, &request);
+            responses.push(self.answer(&request)?);
+            responses.retain(|response| response.comparison_context == own.comparison_context);
             ensure!(responses.len() == peers.len() + 1, "a member is busy, or the membership has changed");
             Ok(responses.into_iter().map(|it| (it.member, it.objects.unwrap_or_default())).collect())
         };
         let rounds = [reread()?, reread()?, reread()?];
-        store.update(|record| rules::apply_rounds(&mut record.differences, &suspects, &rounds, clock::now()))
+        let writers = RecentWriters::new(writer(), &self.last_writers(), &servers, &own.comparison_context);
+        store.update(|record| rules::apply_rounds(&mut record.differences, &suspects, &rounds, &writers, clock::now()))
     }
 
-    /// Returns the responses of the peers that answer with the same `comparison_context`.
-    fn ask_peers(
-        &self,
-        peers: &[&Member],
-        request: &DefinitionsRequest,
-        comparison_context: &str,
-    ) -> Vec<DefinitionsResponse> {
+    /// Records the `writer` of a comparison that has found nothing new among the members in `servers`.
+    fn remember_writer(&self, writer: Option<String>, servers: &BTreeMap<String, String>, view: &str) {
+        let Some(member) = writer else { return };
+        let server = servers.get(&member).cloned().unwrap_or_default();
+        let sighting = WriterSighting { member, server, view: view.to_owned() };
+        self.last_writers().extend(servers.keys().map(|compared| (compared.clone(), sighting.clone())));
+    }
+
+    /// Returns the responses of the peers that answer.
+    fn ask_peers(&self, peers: &[&Member], request: &DefinitionsRequest) -> Vec<DefinitionsResponse> {
         let client = match request {
             DefinitionsRequest::UnlessTotal(_) => AgentClient::from_config(&self.config).with_connection_reuse(),
             DefinitionsRequest::Reread(_) => AgentClient::from_config(&self.config),
         };
         let ask = |peer: &&Member| {
             let response: DefinitionsResponse = client.post_with_timeout(peer, ROUTE, request, REQUEST_TIMEOUT).ok()?;
-            (response.member == peer.name && response.comparison_context == comparison_context).then_some(response)
+            (response.member == peer.name).then_some(response)
         };
         peers.iter().filter_map(ask).collect()
     }

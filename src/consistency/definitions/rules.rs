@@ -6,6 +6,7 @@ use galera::timestamp::Timestamp;
 use protocol::types::consistency::{Difference, DifferenceKind};
 use serde::{Deserialize, Serialize};
 
+use super::reference::RecentWriters;
 use crate::data_check::TableName;
 
 /// One member's version of an object.
@@ -13,6 +14,8 @@ use crate::data_check::TableName;
 pub struct ObjectVersion {
     /// Digest of the definition; `None` if it could not be read, for example because the table is locked.
     pub digest: Option<String>,
+    /// For a table, the digest of the names, types and order of its columns.
+    pub columns: Option<String>,
     /// A change marker that gets a new value when DDL rewrites the object, even to an earlier definition. Not
     /// comparable between members.
     pub stamp: u64,
@@ -33,9 +36,24 @@ fn group_members(object: &str, members: &ObjectsByMember) -> Option<Vec<Vec<Stri
         };
         by_digest.entry(digest).or_default().push(member.clone());
     }
-    let mut groups: Vec<_> = by_digest.into_values().collect();
+    Some(largest_first(by_digest.into_values()))
+}
+
+/// Returns [`Difference::column_groups`].
+fn group_by_columns(object: &str, members: &ObjectsByMember) -> Vec<Vec<String>> {
+    let mut by_columns: BTreeMap<&String, Vec<String>> = BTreeMap::new();
+    for (member, objects) in members {
+        if let Some(columns) = objects.get(object).and_then(|version| version.columns.as_ref()) {
+            by_columns.entry(columns).or_default().push(member.clone());
+        }
+    }
+    largest_first(by_columns.into_values())
+}
+
+fn largest_first(groups: impl Iterator<Item = Vec<String>>) -> Vec<Vec<String>> {
+    let mut groups: Vec<_> = groups.collect();
     groups.sort_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
-    Some(groups)
+    groups
 }
 
 fn is_definition_of(difference: &Difference, object: &str) -> bool {
@@ -55,7 +73,11 @@ pub fn find_suspects(known: &[Difference], members: &ObjectsByMember) -> Vec<Str
     let objects: BTreeSet<&String> = members.values().flat_map(Objects::keys).chain(known.keys().copied()).collect();
     let is_suspect = |object: &&String| {
         group_members(object, members).is_some_and(|groups| match known.get(object) {
-            Some(difference) => can_revise(difference, members) && difference.groups != groups,
+            Some(difference) => {
+                let has_changed =
+                    difference.groups != groups || difference.column_groups != group_by_columns(object, members);
+                has_changed && can_revise(difference, members)
+            }
             None => groups.len() > 1,
         })
     };
@@ -67,7 +89,13 @@ pub fn find_suspects(known: &[Difference], members: &ObjectsByMember) -> Vec<Str
 /// An object with the same stamp in the first and third round was not touched by replicated DDL in between, so every
 /// member must have had the same definition in the second round. The rows of a table whose definitions have become equal
 /// stay suspect until a data check compares them.
-pub fn apply_rounds(known: &mut Vec<Difference>, suspects: &[String], rounds: &[ObjectsByMember; 3], now: Timestamp) {
+pub fn apply_rounds(
+    known: &mut Vec<Difference>,
+    suspects: &[String],
+    rounds: &[ObjectsByMember; 3],
+    writers: &RecentWriters,
+    now: Timestamp,
+) {
     let [members, later @ ..] = rounds;
     for object in suspects {
         let is_unchanged = |round: &ObjectsByMember| {
@@ -79,6 +107,7 @@ pub fn apply_rounds(known: &mut Vec<Difference>, suspects: &[String], rounds: &[
         }
         let Some(groups) = group_members(object, members) else { continue };
         let detected_at = previous.map_or(now, |difference| difference.detected_at);
+        let reference = previous.map_or_else(|| writers.find_reference(&groups), |known| known.reference.clone());
         let previous_groups = previous.map(|difference| difference.groups.clone());
         known.retain(|difference| !is_definition_of(difference, object));
         let is_table = TableName::from_object(object).is_some() && members.values().all(|it| it.contains_key(object));
@@ -86,18 +115,22 @@ pub fn apply_rounds(known: &mut Vec<Difference>, suspects: &[String], rounds: &[
         if let Some(groups) = previous_groups.filter(|_| groups.len() == 1 && is_table && !has_row_difference) {
             let (kind, object) = (DifferenceKind::SuspectRows, object.clone());
             let detail = "not compared since its definitions differed".to_owned();
-            known.push(Difference { kind, object, detail, groups, detected_at: now });
+            let (column_groups, reference) = (Vec::new(), None);
+            known.push(Difference { kind, object, detail, groups, column_groups, reference, detected_at: now });
         }
         if groups.len() > 1 {
             let lacking = members.iter().filter(|(_, objects)| !objects.contains_key(object));
             let lacking: Vec<&str> = lacking.map(|(name, _)| name.as_str()).collect();
-            let detail = if lacking.is_empty() {
-                "defined differently".to_owned()
-            } else {
+            let column_groups = group_by_columns(object, members);
+            let detail = if !lacking.is_empty() {
                 format!("missing on {}", lacking.join(", "))
+            } else if column_groups.len() > 1 {
+                "other columns".to_owned()
+            } else {
+                "defined differently".to_owned()
             };
             let (kind, object) = (DifferenceKind::Definition, object.clone());
-            known.push(Difference { kind, object, detail, groups, detected_at });
+            known.push(Difference { kind, object, detail, groups, column_groups, reference, detected_at });
         }
     }
 }
@@ -115,13 +148,7 @@ pub fn forget_dropped_tables(known: &mut Vec<Difference>, members: &ObjectsByMem
 /// Removes members that are no longer deployed, and the definition differences that only they caused.
 pub fn forget_removed_members(known: &mut Vec<Difference>, deployed: &[&str]) {
     known.retain_mut(|difference| {
-        if difference.kind != DifferenceKind::Definition {
-            return true;
-        }
-        difference.groups.iter_mut().for_each(|group| group.retain(|member| deployed.contains(&member.as_str())));
-        difference.groups.retain(|group| !group.is_empty());
-        difference.groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
-        difference.groups.len() > 1
+        difference.kind != DifferenceKind::Definition || difference.retain_members(|name| deployed.contains(&name))
     });
 }
 
@@ -130,17 +157,23 @@ mod tests {
     use super::*;
 
     /// One character per member: a digest, `-` for missing, `?` for unreadable, or a space for a member that is down.
+    /// A letter has the same columns in both cases.
     fn members(digests: &str, stamp: u64) -> ObjectsByMember {
         let objects = |digest: char| {
-            let version = ObjectVersion { digest: (digest != '?').then(|| digest.to_string()), stamp };
+            let columns = Some(digest.to_ascii_lowercase().to_string());
+            let version = ObjectVersion { digest: (digest != '?').then(|| digest.to_string()), columns, stamp };
             (digest != '-').then(|| ("t".to_owned(), version)).into_iter().collect()
         };
         digests.chars().enumerate().filter(|(_, it)| *it != ' ').map(|(n, it)| (n.to_string(), objects(it))).collect()
     }
 
     fn compare(known: &mut Vec<Difference>, digests: &str, stamps: [u64; 3]) -> String {
-        let suspects = find_suspects(known, &members(digests, 0));
-        apply_rounds(known, &suspects, &stamps.map(|stamp| members(digests, stamp)), Timestamp(0));
+        compare_under("0", known, digests, stamps)
+    }
+
+    fn compare_under(writer: &str, known: &mut Vec<Difference>, digests: &str, stamps: [u64; 3]) -> String {
+        let (suspects, writers) = (find_suspects(known, &members(digests, 0)), RecentWriters::only(writer));
+        apply_rounds(known, &suspects, &stamps.map(|stamp| members(digests, stamp)), &writers, Timestamp(0));
         known.iter().flat_map(|it| &it.groups).map(|group| group.concat()).collect::<Vec<_>>().join("|")
     }
 
@@ -163,6 +196,16 @@ mod tests {
     }
 
     #[test]
+    fn reference_outlasts_a_failover_and_later_ddl() {
+        let mut known = Vec::new();
+        compare_under("0", &mut known, "Aaa", [0; 3]);
+        assert!(!known[0].has_other_columns("1", "0"));
+        compare_under("1", &mut known, "baa", [0; 3]);
+        assert!(known[0].has_other_columns("1", "0"));
+        assert_eq!((known[0].reference.as_deref(), known[0].detail.as_str()), (Some("0"), "other columns"));
+    }
+
+    #[test]
     fn rows_stay_suspect_after_the_definitions_of_a_table_have_differed() {
         let rows = [
             ("table shop.t", "aaa", Some(DifferenceKind::SuspectRows)),
@@ -175,7 +218,13 @@ mod tests {
                 let rename = |objects: Objects| objects.into_values().map(|it| (object.to_owned(), it)).collect();
                 let round: ObjectsByMember = members(digests, 0).into_iter().map(|(m, it)| (m, rename(it))).collect();
                 let suspects = find_suspects(&known, &round);
-                apply_rounds(&mut known, &suspects, &[round.clone(), round.clone(), round], Timestamp(0));
+                apply_rounds(
+                    &mut known,
+                    &suspects,
+                    &[round.clone(), round.clone(), round],
+                    &RecentWriters::only("0"),
+                    Timestamp(0),
+                );
             }
             assert_eq!(Vec::from_iter(known.iter().map(|it| it.kind)), Vec::from_iter(expected), "{object} {digests}");
         }
@@ -192,7 +241,8 @@ mod tests {
         ] {
             let groups = vec![vec!["0".into(), "1".into()], vec!["2".into()]];
             let (kind, object, detail) = (DifferenceKind::Rows, "t".into(), String::new());
-            let mut known = vec![Difference { kind, object, detail, groups, detected_at: Timestamp(5) }];
+            let (column_groups, reference, detected_at) = (Vec::new(), None, Timestamp(5));
+            let mut known = vec![Difference { kind, object, detail, groups, column_groups, reference, detected_at }];
             forget_dropped_tables(&mut known, &members(digests, 0), Timestamp(scanned_at));
             assert_eq!(!known.is_empty(), is_kept, "{case}");
         }

@@ -78,8 +78,8 @@ impl Scanner {
         let changed: Vec<_> = files.into_iter().filter(|(path, _)| !self.files.contains_key(path)).collect();
         for (count, (path, stamp)) in changed.into_iter().enumerate() {
             let started_at = Instant::now();
-            if let Some((object, digest)) = read_definition(sql, &path)? {
-                self.files.insert(path, (object, ObjectVersion { digest, stamp }));
+            if let Some((object, version)) = read_definition(sql, &path, stamp)? {
+                self.files.insert(path, (object, version));
             }
             if count >= UNTHROTTLED_READS {
                 std::thread::sleep(started_at.elapsed());
@@ -151,22 +151,28 @@ fn decode_file_name(sql: &mut Conn, name: Option<&std::ffi::OsStr>) -> Result<St
     Ok(decoded.flatten().map_or_else(|| name.into_owned(), |column| column.0))
 }
 
-/// Returns the object that a file defines and its digest, or `None` if the file is gone.
+/// Returns the object that a file defines and its version, or `None` if the file is gone.
 ///
 /// Views are read from their files, because the server runs client-defined functions when it prepares a view.
-fn read_definition(sql: &mut Conn, path: &Path) -> Result<Option<(String, Option<String>)>> {
+fn read_definition(sql: &mut Conn, path: &Path, stamp: u64) -> Result<Option<(String, ObjectVersion)>> {
+    let version = |digest| ObjectVersion { digest, columns: None, stamp };
     let database = decode_file_name(sql, path.parent().and_then(Path::file_name))?;
     if path.ends_with("db.opt") {
-        return Ok(Some((format!("database {database}"), read_database_digest(sql, &database)?)));
+        return Ok(Some((format!("database {database}"), version(read_database_digest(sql, &database)?))));
     }
     let name = decode_file_name(sql, path.file_stem())?;
     let Some(mut file) = if_exists(fs::File::open(path))?.map(BufReader::new) else { return Ok(None) };
     let is_view = file.fill_buf()?.starts_with(b"TYPE=VIEW");
     let name = TableName { database, table: name };
     Ok(Some(match path.extension().and_then(|extension| extension.to_str()) {
-        Some("TRG") => (format!("triggers on {name}"), Some(digest_text_file(file)?)),
-        _ if is_view => (format!("view {name}"), Some(digest_text_file(file)?)),
-        _ => (name.to_object(), read_table_digest(sql, &name.database, &name.table)?),
+        Some("TRG") => (format!("triggers on {name}"), version(Some(digest_text_file(file)?))),
+        _ if is_view => (format!("view {name}"), version(Some(digest_text_file(file)?))),
+        _ => {
+            let statement = read_create_table(sql, &name.database, &name.table)?;
+            let columns = statement.as_ref().map(|statement| digest(list_columns(statement).join("\n").as_bytes()));
+            let digest = statement.map(|statement| digest(remove_harmless_parts(&statement).as_bytes()));
+            (name.to_object(), ObjectVersion { digest, columns, stamp })
+        }
     }))
 }
 
@@ -200,21 +206,31 @@ fn read_database_digest(sql: &mut Conn, database: &str) -> Result<Option<String>
     Ok(query_system_table(sql, &query)?.first().map(|options| digest(&options.join(&0))))
 }
 
-fn read_table_digest(sql: &mut Conn, database: &str, table: &str) -> Result<Option<String>> {
+/// Returns `None` if the table cannot be read, and a placeholder if it has no data file.
+fn read_create_table(sql: &mut Conn, database: &str, table: &str) -> Result<Option<String>> {
     let query = format!("SHOW CREATE TABLE {}.{}", quote_identifier(database), quote_identifier(table));
     sql.query_drop("START TRANSACTION READ ONLY")?;
     let result = lock_base_table(sql, database, table).and_then(|()| sql.query_first::<Row, _>(query));
     sql.query_drop("ROLLBACK")?;
     match result {
-        Ok(row) => {
-            let statement = row.and_then(|row| row.get_opt::<LossyUtf8Column, _>(1)?.ok());
-            Ok(statement.map(|statement| digest(remove_harmless_parts(&statement.0).as_bytes())))
-        }
+        Ok(row) => Ok(row.and_then(|row| row.get_opt::<LossyUtf8Column, _>(1)?.ok()).map(|statement| statement.0)),
         Err(mysql::Error::MySqlError(e)) if !TRANSIENT_ERRORS.contains(&e.code) => {
             Ok((e.code == ER_NO_SUCH_TABLE_IN_ENGINE).then(|| "no data".to_owned()))
         }
         Err(error) => Err(error.into()),
     }
+}
+
+/// Returns the name and type of each column in the output of `SHOW CREATE TABLE`.
+fn list_columns(statement: &str) -> Vec<&str> {
+    const ATTRIBUTES: [&str; 7] =
+        [" NOT NULL", " NULL", " DEFAULT ", " GENERATED ", " INVISIBLE", " COMMENT ", " CHECK "];
+    let columns = statement.lines().filter(|line| line.starts_with("  `")).map(|line| line.trim_end_matches(','));
+    let without_attributes = columns.map(|line| {
+        let end = ATTRIBUTES.iter().filter_map(|attribute| line.find(attribute)).min();
+        end.and_then(|end| line.get(..end)).unwrap_or(line)
+    });
+    without_attributes.collect()
 }
 
 /// Removes from a `CREATE TABLE` statement what ordinary SQL makes differ between members, and cannot affect rows.
@@ -267,6 +283,7 @@ fn read_system_tables(sql: &mut Conn, admin_user: &str) -> Result<Objects> {
     }
     let version = |parts: BTreeSet<String>| ObjectVersion {
         digest: Some(digest(parts.into_iter().collect::<String>().as_bytes())),
+        columns: None,
         stamp,
     };
     Ok(parts.into_iter().map(|(object, parts)| (object, version(parts))).collect())
@@ -286,6 +303,15 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
+
+    #[test]
+    fn columns_are_listed_without_attributes_and_keys() {
+        let statement = "CREATE TABLE `t` (\n  `id` int(10) unsigned NOT NULL AUTO_INCREMENT,\n  `at` timestamp NULL DEFAULT \
+                         NULL,\n  `note` text CHARACTER SET latin1 COMMENT 'NOT NULL',\n  `n` int(11),\n  PRIMARY KEY (`id`)\n)";
+        let expected =
+            ["  `id` int(10) unsigned", "  `at` timestamp", "  `note` text CHARACTER SET latin1", "  `n` int(11)"];
+        assert_eq!(list_columns(statement), expected);
+    }
 
     #[test]
     fn tables_are_equal_unless_their_rows_can_differ() {

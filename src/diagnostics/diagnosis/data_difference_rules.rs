@@ -1,8 +1,8 @@
 //! Diagnoses members whose definitions, rows or accounts differ, and advises on the repair.
 //!
-//! The member that was the writer when the difference arose usually has the correct data, and may be the minority. Its
-//! name is not recorded, so the advice offers a repair from each side, the current writer's first. The exception
-//! is a side without the administrator account, which is never correct.
+//! The member that was the writer when the difference arose usually has the correct data, and may be the minority. The
+//! advice offers a repair from each side: first from that member's if it is known, or else from the current writer's. The
+//! exception is a side without the administrator account, which is never correct.
 
 use protocol::rules::switchover::current_writer;
 use protocol::types::consistency::{Difference, DifferenceKind};
@@ -26,6 +26,7 @@ impl MemberDifferences {
         (reported.count > 0 || !without_admin_account.is_empty()).then(|| MemberDifferences {
             count: reported.count,
             majority: majority_side(&reported.sides()).cloned(),
+            reference: reported.reference().cloned(),
             without_admin_account,
         })
     }
@@ -94,8 +95,9 @@ fn recreate_step(snapshot: &ClusterSnapshot) -> Option<OperatorStep> {
 /// not the writer if the side has another member, because an SST slows its donor. The writer is replaced last, so that
 /// its clients move once, and to a repaired member.
 fn repair_steps(snapshot: &ClusterSnapshot, writer: Option<&String>) -> Vec<OperatorStep> {
-    let mut sides = ReportedDifferences::from_peers(snapshot.peers).sides();
-    sides.sort_by_key(|side| !writer.is_some_and(|writer| side.contains(writer)));
+    let reported = ReportedDifferences::from_peers(snapshot.peers);
+    let (mut sides, trusted) = (reported.sides(), reported.reference().or(writer));
+    sides.sort_by_key(|side| !trusted.is_some_and(|member| side.contains(member)));
     let keep = |side: &Vec<String>| {
         let source = side.iter().min_by_key(|member| Some(*member) == writer)?.clone();
         let mut replaced: Vec<_> = sides.iter().flatten().filter(|member| !side.contains(member)).cloned().collect();

@@ -1,31 +1,45 @@
 //! Ranks members by how far their data can be trusted. The choice of donor, backup source and writer uses
 //! this rank.
+//!
+//! Rows are judged by the majority. Definitions are judged by their reference, the member that was the writer when they
+//! came to differ: the application has written for that member's tables, which the majority may never have had.
 
 use serde::{Deserialize, Serialize};
 
+use crate::types::consistency::{ConsistencyStatus, Difference};
 use crate::types::observation::Observation;
 
 /// How a member's data compares with that of the other members. A lower value is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DataRank {
-    /// No difference is known, or the member is in the majority for each one.
+    /// No difference is known that speaks against the member.
     Agrees,
-    /// The member is outside the majority for some difference. Its copy may still be the correct one.
+    /// The member has another definition than the reference, or rows that the majority lacks. Its copy may still be the
+    /// correct one.
     Differs,
+    /// A table of the reference has other columns on the member, or is missing there.
+    OtherColumns,
     /// The administrator account is missing, which is never correct, even if a majority agrees.
     AccountsLost,
 }
 
 /// Returns how a member's data compares with that of the other members, according to its own agent.
 pub fn data_rank(observation: &Observation) -> DataRank {
-    let status = &observation.consistency;
-    if status.admin_account_missing {
-        DataRank::AccountsLost
-    } else if status.differences.iter().any(|difference| difference.is_outside_majority(&observation.member.name)) {
-        DataRank::Differs
-    } else {
-        DataRank::Agrees
+    rank_in_status(&observation.consistency, &observation.member.name)
+}
+
+/// Like [`data_rank`], for the `status` that the agent of `member` has persisted.
+pub fn rank_in_status(status: &ConsistencyStatus, member: &str) -> DataRank {
+    let rank_for = |difference: &Difference| match difference.reference.as_deref() {
+        Some(reference) if difference.has_other_columns(member, reference) => DataRank::OtherColumns,
+        Some(reference) if difference.separates(member, reference) => DataRank::Differs,
+        _ if difference.is_outside_majority(member) => DataRank::Differs,
+        _ => DataRank::Agrees,
+    };
+    match status.admin_account_missing {
+        true => DataRank::AccountsLost,
+        false => status.differences.iter().map(rank_for).max().unwrap_or(DataRank::Agrees),
     }
 }
 
@@ -34,7 +48,28 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
-    use crate::fixtures::primary_of_three;
+    use crate::fixtures::{column_difference, members_with_difference, primary_of_three};
+
+    #[test]
+    fn definitions_are_ranked_by_their_reference() {
+        use DataRank::{Agrees, Differs, OtherColumns};
+        let columns = |reference| column_difference(&[&[1, 2], &[0]], reference);
+        let only_on = |members: &[&str]| vec![members.iter().map(|name| name.to_string()).collect()];
+        let with_table = |members| Difference { column_groups: only_on(members), ..columns(Some(0)) };
+        let rows = [
+            (columns(Some(0)), [Agrees, OtherColumns, OtherColumns], "the reference is the minority"),
+            (columns(Some(1)), [OtherColumns, Agrees, Agrees], "the reference is in the majority"),
+            (columns(None), [Agrees; 3], "the reference is unknown"),
+            (column_difference(&[&[1], &[2]], Some(0)), [Agrees; 3], "the reference was not compared"),
+            (column_difference(&[&[0], &[1]], Some(0)), [Agrees, OtherColumns, Agrees], "a member was not compared"),
+            (with_table(&["mysql/0", "mysql/1", "mysql/2"]), [Agrees, Differs, Differs], "another index"),
+            (with_table(&["mysql/0"]), [Agrees, OtherColumns, OtherColumns], "only the reference has the table"),
+            (with_table(&["mysql/1", "mysql/2"]), [Agrees, Differs, Differs], "only the reference lacks the table"),
+        ];
+        check_all_rows(rows, |(difference, expected, case)| {
+            assert_eq!(members_with_difference(2, &difference).each_ref().map(data_rank), expected, "{case}");
+        });
+    }
 
     #[test]
     fn member_outside_a_majority_differs() {

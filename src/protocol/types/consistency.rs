@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::state::DatadirIdentity;
+
 /// Number of differences that the status lists for each kind and grouping of members.
 const LISTED_PER_GROUPING: usize = 5;
 
@@ -16,15 +18,37 @@ pub struct ConsistencyRecord {
     pub differences: Vec<Difference>,
     pub last_data_check: Option<DataCheckSummary>,
     pub admin_account_missing: bool,
+    /// For each member, the ID of the data to which `differences` refer. It changes when that data is replaced.
+    pub data_ids: Vec<(String, u64)>,
+    /// This member's data files at its last scan.
+    pub own_data: Option<DatadirIdentity>,
 }
 
 impl ConsistencyRecord {
+    /// Records the data files of this member, `me`. A disk that BOSH has migrated keeps its ID.
+    pub fn record_own_data(&mut self, me: &str, identity: DatadirIdentity) {
+        if self.own_data.replace(identity).is_none_or(|known| known.is_replaced_by(identity)) {
+            self.record_data_id(me, identity.data_file_id);
+        }
+    }
+
+    /// Records the ID of a member's data, and forgets what was known about the data that it has replaced.
+    pub fn record_data_id(&mut self, member: &str, id: u64) {
+        let Some((_, known)) = self.data_ids.iter_mut().find(|(name, _)| name == member) else {
+            return self.data_ids.push((member.to_owned(), id));
+        };
+        if std::mem::replace(known, id) != id {
+            self.differences.retain_mut(|difference| difference.retain_members(|name| name != member));
+        }
+    }
+
     /// Builds the status that the member reports, with a shortened list of differences. Every grouping of members
     /// remains, so the rules reach the same decisions.
     pub fn to_status(&self) -> ConsistencyStatus {
         let mut counts = BTreeMap::new();
         let listed = self.differences.iter().filter(|difference| {
-            let count = counts.entry((difference.kind, &difference.groups)).or_insert(0);
+            let Difference { kind, groups, column_groups, reference, .. } = difference;
+            let count = counts.entry((kind, groups, column_groups, reference)).or_insert(0);
             *count += 1;
             *count <= LISTED_PER_GROUPING
         });
@@ -63,6 +87,11 @@ pub struct Difference {
     pub detail: String,
     /// Member names, grouped by identical content. There are at least two groups, and the largest comes first.
     pub groups: Vec<Vec<String>>,
+    /// For the definition of a table, the members that have it, grouped by the names, types and order of its columns.
+    /// Otherwise empty. Galera applies a row by the position of its values, so other columns damage every new row.
+    pub column_groups: Vec<Vec<String>>,
+    /// For a definition, the member that was the writer when the difference arose; `None` if that is unknown.
+    pub reference: Option<String>,
     pub detected_at: Timestamp,
 }
 
@@ -100,26 +129,92 @@ impl Difference {
         self.groups.iter().map(Vec::as_slice).find(|group| 2 * group.len() > compared)
     }
 
-    /// Returns whether `member` was compared and is not in a majority. Without a majority, that applies to all.
-    /// Suspect rows have not been compared.
+    /// Returns whether this is a difference in rows, for which `member` was compared and is not in a majority. Without a
+    /// majority, that applies to all.
     pub fn is_outside_majority(&self, member: &str) -> bool {
-        let contains = |group: &[String]| group.iter().any(|name| name == member);
-        let is_compared = self.kind != DifferenceKind::SuspectRows && self.groups.iter().any(|group| contains(group));
-        is_compared && !self.majority().is_some_and(contains)
+        let group = group_of(&self.groups, member);
+        self.kind == DifferenceKind::Rows && group.is_some() && group != self.majority()
     }
+
+    /// Returns whether both members were compared, and differ.
+    pub fn separates(&self, member: &str, other: &str) -> bool {
+        group_of(&self.groups, member).zip(group_of(&self.groups, other)).is_some_and(|(one, other)| one != other)
+    }
+
+    /// Returns whether `baseline` has this table, and `member` lacks it or has other columns.
+    pub fn has_other_columns(&self, member: &str, baseline: &str) -> bool {
+        let expected = group_of(&self.column_groups, baseline);
+        self.separates(member, baseline) && expected.is_some() && expected != group_of(&self.column_groups, member)
+    }
+
+    /// Forgets all other members, and returns whether a difference remains. The reference passes to a member that
+    /// agreed with it.
+    pub fn retain_members(&mut self, is_kept: impl Fn(&str) -> bool) -> bool {
+        if let Some(reference) = self.reference.take_if(|reference| !is_kept(reference)) {
+            let agreeing = group_of(&self.groups, &reference).unwrap_or_default();
+            self.reference = agreeing.iter().find(|name| is_kept(name)).cloned();
+        }
+        for groups in [&mut self.groups, &mut self.column_groups] {
+            groups.iter_mut().for_each(|group| group.retain(|name| is_kept(name)));
+            groups.retain(|group| !group.is_empty());
+            groups.sort_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
+        }
+        self.groups.len() > 1
+    }
+}
+
+fn group_of<'a>(groups: &'a [Vec<String>], member: &str) -> Option<&'a [String]> {
+    groups.iter().map(Vec::as_slice).find(|group| group.iter().any(|name| name == member))
 }
 
 #[cfg(test)]
 mod tests {
+    use galera::table_test::check_all_rows;
+
     use super::*;
-    use crate::fixtures::primary_of_three;
+    use crate::fixtures::column_difference;
+
+    fn record_with(difference: Difference) -> ConsistencyRecord {
+        let mut record = ConsistencyRecord { differences: vec![difference], ..ConsistencyRecord::default() };
+        record.record_own_data("mysql/0", DatadirIdentity { data_file_id: 10, state_dir_id: 20 });
+        ["mysql/1", "mysql/2"].into_iter().for_each(|member| record.record_data_id(member, 1));
+        record
+    }
 
     #[test]
-    fn shortened_list_keeps_every_grouping_of_members() {
-        let of_member = |n| primary_of_three(n).differing().consistency.differences;
-        let differences = [vec![of_member(0); 8].concat(), of_member(1)].concat();
+    fn member_leaves_a_difference_when_its_data_is_replaced() {
+        let mut record = record_with(column_difference(&[&[1, 2], &[0]], Some(0)));
+        record.record_data_id("mysql/1", 1);
+        assert_eq!(record.differences, [column_difference(&[&[1, 2], &[0]], Some(0))]);
+        record.record_data_id("mysql/1", 2);
+        assert_eq!(record.differences, [column_difference(&[&[0], &[2]], Some(0))]);
+        record.record_data_id("mysql/2", 2);
+        assert_eq!(record.differences, []);
+    }
+
+    #[test]
+    fn own_data_is_replaced_by_an_sst_but_not_by_a_disk_migration() {
+        let rows: [(&[_], _, _); 4] = [
+            (&[(10, 20)], 0, "unchanged"),
+            (&[(11, 21)], 0, "migrated"),
+            (&[(11, 20)], 1, "replaced"),
+            (&[(11, 21), (12, 21)], 1, "migrated and then replaced"),
+        ];
+        check_all_rows(rows, |(identities, reference, case)| {
+            let mut record = record_with(column_difference(&[&[0, 1], &[2]], Some(0)));
+            for (data_file_id, state_dir_id) in identities.iter().copied() {
+                record.record_own_data("mysql/0", DatadirIdentity { data_file_id, state_dir_id });
+            }
+            assert_eq!(record.differences[0].reference, Some(format!("mysql/{reference}")), "{case}");
+        });
+    }
+
+    #[test]
+    fn status_lists_other_columns_after_many_other_differences() {
+        let columns = column_difference(&[&[1, 2], &[0]], Some(0));
+        let mut differences = vec![Difference { column_groups: Vec::new(), ..columns.clone() }; 9];
+        differences.push(columns.clone());
         let status = ConsistencyRecord { differences, ..ConsistencyRecord::default() }.to_status();
-        assert_eq!(status.differences, [vec![of_member(0); 5].concat(), of_member(1)].concat());
-        assert_eq!(status.omitted_differences, 3);
+        assert_eq!((status.differences.last(), status.omitted_differences), (Some(&columns), 4));
     }
 }

@@ -80,10 +80,7 @@ impl RepairArgs {
         wait_until_synced(config, own.monitoring.crashes.total)
             .with_context(|| format!("{local} is not Synced yet, and its supervisor keeps trying to copy {source}"))?;
         print_line!("{local} is Synced and has the data of {source}.");
-        print_wrapped(
-            "The status lists the old differences until the members have been compared again. Run `galera-ctl \
-             check-data` before you repair another member.",
-        );
+        print_wrapped("Run `galera-ctl check-data` before you repair another member.");
         Ok(ProgramExit::Done)
     }
 

@@ -18,6 +18,8 @@ fn difference(object: &str, groups: &[&[u32]]) -> Difference {
         object: object.into(),
         detail: "id 1000 to 1003".into(),
         groups: groups.iter().map(|group| member_names(group)).collect(),
+        column_groups: Vec::new(),
+        reference: None,
         detected_at: Timestamp(0),
     }
 }
@@ -65,6 +67,11 @@ fn screens_of_members_that_differ() {
     let rows = [
         (one_differs(), "members-differ", "the writer has other rows"),
         (differing(&[&[&[0], &[1], &[2]]]).map(deployed).to_vec(), "no-majority", "all members have other rows"),
+        (
+            members_with_difference(1, &column_difference(&[&[1, 2], &[0]], Some(0))).map(deployed).to_vec(),
+            "other-columns",
+            "the old writer missed a vote",
+        ),
         (lost(), "accounts-lost", "a dump removed the accounts"),
     ];
     check_all_rows(rows, assert_golden_screen);

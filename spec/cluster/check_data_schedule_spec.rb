@@ -40,7 +40,7 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     expect(ctl(0, 'check-data', '--database', 'shop', limit: 60)).to be_ok
   end
 
-  it 'forgets a difference in rows when its table is dropped, without another check' do
+  it 'keeps a difference in rows when its table is renamed, and forgets it at once when the table is dropped' do
     rows(0, 'CREATE TABLE shop.drafts (id INT PRIMARY KEY)')
     rows(1, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.drafts; ' \
             'SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO shop.drafts VALUES (1)')
@@ -48,7 +48,9 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     before = checks.call
     expect(ctl(0, 'check-data', '--table', 'shop.drafts', limit: 60).status).to eq(4)
     wait('the first recheck, after which the next is two minutes away', 150) { checks.call > before }
-    expect { rows(0, 'DROP TABLE shop.drafts').then { wait_no_differences } }.not_to change(&checks)
+    rows(0, 'RENAME TABLE shop.drafts TO shop.notes')
+    wait('the difference to follow') { observation(0).dig('consistency', 'differences').to_s.include?('shop.notes') }
+    expect { rows(0, 'DROP TABLE shop.notes').then { wait_no_differences } }.not_to change(&checks)
   end
 
   it 'catches up on a missed scheduled check, and clears the difference after a manual fix and a restart' do

@@ -195,8 +195,16 @@ impl DefinitionMonitor {
         store.update(|record| rules::forget_removed_members(&mut record.differences, &deployed))?;
         let (scanned_at, earlier_writer) = (clock::now(), writer());
         let own = self.scan_and_check_admin_account().map(Arc::new);
-        *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner) = own.as_ref().ok().cloned();
+        let previous = std::mem::replace(
+            &mut *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner),
+            own.as_ref().ok().cloned(),
+        );
         let own = own?;
+        if let Some((before, after)) =
+            previous.as_ref().and_then(|scan| scan.objects.as_ref()).zip(own.objects.as_ref())
+        {
+            store.update(|record| rules::follow_renamed_tables(&mut record.differences, before, after))?;
+        }
         let (_, mut peers) = self.config.self_and_peers()?;
         let mut responses = self.ask_peers(&peers, &DefinitionsRequest::UnlessTotal(own.total.clone()));
         // Also of a peer that cannot be compared, for example during an upgrade.

@@ -135,6 +135,21 @@ pub fn apply_rounds(
     }
 }
 
+/// Moves a difference in rows to a table that has appeared with the same columns while its own table has gone, between
+/// the scans `before` and `after` of one member. If that was no `RENAME TABLE`, the next data check ends the difference.
+pub fn follow_renamed_tables(known: &mut [Difference], before: &Objects, after: &Objects) {
+    for difference in known.iter_mut().filter(|it| it.kind != DifferenceKind::Definition) {
+        let columns = before.get(&difference.object).and_then(|version| version.columns.as_ref());
+        if columns.is_none() || after.contains_key(&difference.object) {
+            continue;
+        }
+        let mut appeared = after.iter().filter(|(name, _)| !before.contains_key(*name));
+        if let Some((name, _)) = appeared.find(|(_, version)| version.columns.as_ref() == columns) {
+            difference.object.clone_from(name);
+        }
+    }
+}
+
 /// Removes the differences in the rows of tables that none of their members has any more. A difference that was found
 /// after `scanned_at` stays, because its table can be newer than the scans.
 pub fn forget_dropped_tables(known: &mut Vec<Difference>, members: &ObjectsByMember, scanned_at: Timestamp) {
@@ -245,6 +260,25 @@ mod tests {
             let mut known = vec![Difference { kind, object, detail, groups, column_groups, reference, detected_at }];
             forget_dropped_tables(&mut known, &members(digests, 0), Timestamp(scanned_at));
             assert_eq!(!known.is_empty(), is_kept, "{case}");
+        }
+    }
+
+    #[test]
+    fn difference_in_rows_follows_a_renamed_table() {
+        let scan = |tables: &str| -> Objects {
+            let version = |columns: &str| ObjectVersion { digest: None, columns: Some(columns.into()), stamp: 0 };
+            tables.split(' ').filter_map(|it| it.split_once(':')).map(|(name, it)| (name.into(), version(it))).collect()
+        };
+        for (after, expected, case) in [
+            ("new:a twin:a", "new", "renamed"),
+            ("t:a new:a twin:a", "t", "copied"),
+            ("twin:a", "t", "dropped"),
+            ("new:b twin:a", "t", "dropped, and another table created"),
+        ] {
+            let difference = protocol::fixtures::column_difference(&[&[0, 1], &[2]], None);
+            let mut known = [Difference { kind: DifferenceKind::Rows, object: "t".into(), ..difference }];
+            follow_renamed_tables(&mut known, &scan("t:a twin:a"), &scan(after));
+            assert_eq!(known[0].object, expected, "{case}");
         }
     }
 

@@ -11,7 +11,7 @@ use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::{find_member, parse_duration};
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::switchover::{self, SwitchoverRefused};
+use protocol::rules::switchover::{self, OtherColumns, SwitchoverRefused, find_observation};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 
@@ -58,6 +58,13 @@ impl SwitchoverArgs {
         if from == to {
             print_line!("The writer is {}.", to.name);
             return Ok(ProgramExit::Done);
+        }
+        let observations = find_observation(&to.name, &peers).zip(find_observation(&from.name, &peers));
+        if let Some(obstacle) = observations.and_then(|(to, from)| OtherColumns::find(to, from)) {
+            let warning = format!(
+                "Warning: {obstacle}. Applications may read wrong rows there, and new rows will be wrong on the members that differ from it."
+            );
+            print_line!("{}", terminal::wrap_indented("", &warning));
         }
         grace.with_clients_drained(config, from, Some(to), || {
             ensure!(

@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use protocol::rules::switchover::most_advanced_successor;
+use protocol::rules::switchover::{find_observation, find_required_successor, most_advanced_successor};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{Observation, SqlProbe};
 use protocol::types::writer::{WriterPhase, WriterStatus};
@@ -31,7 +31,7 @@ const MAX_WRITER_POLLS: usize = 3;
 pub struct ClientDrain<'a> {
     pub config: &'a MemberConfig,
     pub member: &'a Member,
-    /// The next writer; `None` lets the members choose.
+    /// The next writer; `None` lets the members choose, but passes over one with other columns if possible.
     pub successor: Option<&'a Member>,
     /// Time that open transactions get to finish.
     pub grace: Duration,
@@ -44,11 +44,12 @@ impl ClientDrain<'_> {
         if !self.config.single_writer {
             return work();
         }
-        self.wait_for_successor(&report)?;
         let (client, operation_id) = (AgentClient::from_config(self.config), random_uuid()?);
+        let successor = self.successor.cloned().or_else(|| self.poll_required_successor(&client));
+        ClientDrain { successor: successor.as_ref(), ..*self }.wait_for_successor(&report)?;
         let was_writer = is_writer(self.config, self.member);
         let set_draining = |draining| {
-            let successor = self.successor.map(|member| member.name.clone());
+            let successor = successor.as_ref().map(|member| member.name.clone());
             let grace_ms = u64::try_from(self.grace.as_millis()).unwrap_or(u64::MAX);
             let body = DrainClientsBody { draining, operation_id, successor, grace_ms };
             client.send_command(self.member, routes::DRAIN_CLIENTS, &body).map(drop)
@@ -68,6 +69,12 @@ impl ClientDrain<'_> {
         // If this fails, the lease expires.
         let _ = set_draining(false);
         result
+    }
+
+    /// Whether the work may go on without a suitable successor is the caller's decision.
+    fn poll_required_successor(&self, client: &AgentClient) -> Option<Member> {
+        let peers = client.poll_cached_observations(&self.config.cluster.members.iter().collect::<Vec<_>>());
+        find_required_successor(find_observation(&self.member.name, &peers)?, &peers).ok()?.cloned()
     }
 
     /// If the member is the writer, waits until the successor has applied its commits. Fails if the successor gets no

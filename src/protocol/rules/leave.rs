@@ -7,6 +7,8 @@
 //! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
 //! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards. This
 //!    includes `bosh stop --hard`, which looks the same to the hooks as `bosh recreate`.
+//! 4. **Columns.** The writer is not restarted or deleted if only members with [`OtherColumns`] could take over. A plain
+//!    `bosh stop` is allowed, because the hooks cannot tell whether it stops the whole deployment.
 //!
 //! None applies if the whole deployment is being deleted, or if only one member is configured.
 //!
@@ -50,6 +52,7 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use super::full_disks::may_stop_for_larger_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::primary_component::{PrimaryComponents, find_primary_components};
+use super::switchover::{OtherColumns, find_required_successor};
 use crate::format::format_names;
 use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
@@ -143,6 +146,8 @@ pub enum LeaveRefused {
     /// All other members were deleted, but an arbitrator still votes. Galera would not mark this member as the last to
     /// leave, so it could not bootstrap afterwards.
     OnlyArbitratorRemains,
+    /// The member is the writer, and every possible successor has other columns.
+    OtherColumns(OtherColumns),
 }
 
 impl LeaveRefused {
@@ -151,9 +156,10 @@ impl LeaveRefused {
         match self {
             LeaveRefused::JoinerVoteNeeded(_) | LeaveRefused::PeerLeavesFirst(_) => true,
             LeaveRefused::PeersNotReady(others) => others.unhealthy.is_empty() && others.unreachable.is_empty(),
-            LeaveRefused::OnlyCopy { .. } | LeaveRefused::WouldNotRestart(_) | LeaveRefused::OnlyArbitratorRemains => {
-                false
-            }
+            LeaveRefused::OnlyCopy { .. }
+            | LeaveRefused::WouldNotRestart(_)
+            | LeaveRefused::OnlyArbitratorRemains
+            | LeaveRefused::OtherColumns(_) => false,
         }
     }
 }
@@ -179,6 +185,9 @@ impl fmt::Display for LeaveRefused {
                 "it is the last serving member, and after a restart it would wait for the stopped members ({})",
                 format_names(stopped)
             ),
+            LeaveRefused::OtherColumns(obstacle) => {
+                write!(f, "it is the writer, and no other member has the right columns: {obstacle}")
+            }
             LeaveRefused::OnlyArbitratorRemains => f.write_str(
                 "it is the only remaining member, and could not bootstrap again if it stopped before the arbitrator",
             ),
@@ -381,6 +390,9 @@ pub fn check_leave(
         && let Some(peer) = peers.iter().filter_map(PeerStatus::observation).find(|peer| is_deleted_first(peer, own))
     {
         return Err(LeaveRefused::PeerLeavesFirst(peer.member.name.clone()));
+    }
+    if intent.restarts || intent.instance_deleted {
+        find_required_successor(own, peers).map_err(LeaveRefused::OtherColumns)?;
     }
     Ok(LeaveAllowed::PeersServing(others.serving))
 }
@@ -1136,6 +1148,29 @@ mod tests {
         let own = after_departures(&[0, 3, 4], [true, true]).with(|o| o.member_state.record_peer_return("mysql/1"));
         let verdict = leave_verdict(&own, &[1, 2].map(reused_address), RESTART);
         assert!(verdict.contains("does not list yet will keep serving"), "{verdict}");
+    }
+
+    #[test]
+    fn writer_does_not_leave_its_role_to_other_columns() {
+        let difference = column_difference(&[&[1, 2], &[0]], Some(0));
+        let rows = [
+            (0, RESTART, false, false, "a deploy"),
+            (0, SCALE_IN, false, false, "its deletion"),
+            (0, UPDATE, false, true, "a stop"),
+            (0, DELETE_DEPLOYMENT, false, true, "the deletion of the deployment"),
+            (0, RESTART, true, true, "maintenance mode"),
+            (1, RESTART, false, true, "it is not the writer"),
+        ];
+        check_all_rows(rows, |(writer, intent, in_maintenance, may_leave, case)| {
+            let [own, others @ ..] = members_with_difference(writer, &difference);
+            let own = if in_maintenance { own.in_maintenance() } else { own };
+            let refusal = check_leave(&own, &others.map(reachable), intent).err();
+            assert_eq!(
+                refusal.map(|it| matches!(it, LeaveRefused::OtherColumns(_))),
+                (!may_leave).then_some(true),
+                "{case}"
+            );
+        });
     }
 
     #[test]

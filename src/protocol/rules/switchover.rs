@@ -2,10 +2,13 @@
 
 use std::cmp::Reverse;
 
-use super::data_rank::data_rank;
+use galera::wsrep::WsrepStatus;
+
+use super::data_rank::{DataRank, data_rank};
 use super::health::{HealthPolicy, HealthState, evaluate_health, is_healthy_and_unimpaired};
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::cluster_topology::Member;
+use crate::types::consistency::Difference;
 use crate::types::observation::{Observation, PeerStatus};
 
 /// Health policy for planned work, which can wait for a member that is Synced and writable.
@@ -18,6 +21,8 @@ pub enum SwitchoverRefused {
     /// No other member can take over the clients of the named member.
     #[error("no other member can take the clients of {0}")]
     LastWriter(String),
+    #[error("no other member has the right columns: {0}. {remedy}", remedy = OtherColumns::REMEDY)]
+    OtherColumns(OtherColumns),
     #[error("there are two primary components")]
     SplitBrain,
     #[error("{0} is not a member of this cluster")]
@@ -30,6 +35,58 @@ pub enum SwitchoverRefused {
     NoProxy,
     #[error("the cluster has no writer. Run `galera-ctl status`")]
     NoWriter,
+}
+
+/// A table for which a member would give the application wrong rows, or none, if it became the writer.
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
+#[displaydoc("{table} is missing or has other columns on {member} than on {baseline}")]
+pub struct OtherColumns {
+    table: String,
+    pub member: String,
+    /// The reference of the difference or, if that is unknown, the writer.
+    baseline: String,
+}
+
+impl OtherColumns {
+    pub const REMEDY: &str = "Run the `galera-ctl repair` that `galera-ctl status` shows, and try again. To use that \
+                              member's columns instead, name it in `galera-ctl switchover MEMBER`";
+
+    /// Returns such a table of `successor`, if it or the `writer` knows of one.
+    pub fn find(successor: &Observation, writer: &Observation) -> Option<OtherColumns> {
+        let member = &successor.member.name;
+        let mut differences = writer.consistency.differences.iter().chain(&successor.consistency.differences);
+        differences.find_map(|difference| {
+            let baseline = difference.reference.as_ref().unwrap_or(&writer.member.name);
+            difference.has_other_columns(member, baseline).then(|| OtherColumns {
+                // Clients choose the names of tables, so one could contain terminal escape sequences.
+                table: difference.object.replace(char::is_control, "?"),
+                member: member.clone(),
+                baseline: baseline.clone(),
+            })
+        })
+    }
+}
+
+/// Keeps a planned handover of `writer` from the members with [`OtherColumns`]. Returns the successor that must be named
+/// for that; `None` if any will do. Fails if only such members could take over.
+pub fn find_required_successor<'a>(
+    writer: &Observation,
+    peers: &'a [PeerStatus],
+) -> Result<Option<&'a Member>, OtherColumns> {
+    let policy = HealthPolicy { available_when_donor: true, ..STRICT_HEALTH_POLICY };
+    let others = peers.iter().filter(|peer| writer.is_writer() && peer.member.name != writer.member.name);
+    let observed = others.filter_map(|peer| Some((&peer.member, peer.observation()?)));
+    // A member that is out of rotation, or impaired, takes over only if no other can.
+    let serving = observed.filter(|(_, o)| o.wsrep.as_ref().is_some_and(WsrepStatus::can_serve_clients));
+    let Some(obstacle) = serving.clone().find_map(|(_, o)| OtherColumns::find(o, writer)) else { return Ok(None) };
+    let suitable =
+        serving.filter(|(_, o)| is_healthy_and_unimpaired(o, policy) && OtherColumns::find(o, writer).is_none());
+    suitable.min_by_key(|(_, o)| data_rank(o)).map(|(member, _)| Some(member)).ok_or(obstacle)
+}
+
+/// Returns the observation of the member called `name`, if it is reachable.
+pub fn find_observation<'a>(name: &str, peers: &'a [PeerStatus]) -> Option<&'a Observation> {
+    peers.iter().find(|peer| peer.member.name == name)?.observation()
 }
 
 /// Returns the writer. If its agent is unreachable, that is the member that the others name.
@@ -61,12 +118,17 @@ pub fn most_advanced_successor(candidates: &[PeerStatus]) -> Option<(&Member, u6
 }
 
 /// Returns the first healthy, unimpaired member with the best data rank, other than `current_writer`. Fails in a split
-/// brain or if there is none.
+/// brain, if there is none, or if the role would move to a member with [`OtherColumns`].
 pub fn choose_switchover_target<'a>(
     current_writer: &str,
     peers: &'a [PeerStatus],
 ) -> Result<&'a Member, SwitchoverRefused> {
     check_no_split_brain(peers)?;
+    if let Some(writer) = find_observation(current_writer, peers)
+        && let Some(successor) = find_required_successor(writer, peers).map_err(SwitchoverRefused::OtherColumns)?
+    {
+        return Ok(successor);
+    }
     let can_take_clients = |peer: &&PeerStatus| {
         peer.member.name != current_writer
             && peer.observation().is_some_and(|o| is_healthy_and_unimpaired(o, STRICT_HEALTH_POLICY))
@@ -79,8 +141,8 @@ pub fn choose_switchover_target<'a>(
         .ok_or_else(|| SwitchoverRefused::LastWriter(current_writer.to_owned()))
 }
 
-/// Returns the member called `name` if it can take over clients: it is reachable and healthy, no serving member has a
-/// better data rank, and there is no split brain.
+/// Returns the member called `name` if it can take over clients: it is reachable and healthy, no serving member has
+/// better rows or accounts, and there is no split brain. The operator may choose a member with other definitions.
 pub fn check_switchover_target<'a>(name: &str, peers: &'a [PeerStatus]) -> Result<&'a Member, SwitchoverRefused> {
     check_no_split_brain(peers)?;
     let peer = peers
@@ -92,7 +154,8 @@ pub fn check_switchover_target<'a>(name: &str, peers: &'a [PeerStatus]) -> Resul
         STRICT_HEALTH_POLICY,
     );
     let is_better = |o: &Observation| {
-        Some(data_rank(o)) < peer.observation().map(data_rank) && is_healthy_and_unimpaired(o, STRICT_HEALTH_POLICY)
+        Some(rank_without_definitions(o)) < peer.observation().map(rank_without_definitions)
+            && is_healthy_and_unimpaired(o, STRICT_HEALTH_POLICY)
     };
     if target_health.healthy && peers.iter().filter_map(PeerStatus::observation).any(is_better) {
         Err(SwitchoverRefused::Unhealthy(name.to_owned(), HealthState::Diverged))
@@ -100,6 +163,15 @@ pub fn check_switchover_target<'a>(name: &str, peers: &'a [PeerStatus]) -> Resul
         Ok(&peer.member)
     } else {
         Err(SwitchoverRefused::Unhealthy(name.to_owned(), target_health.state))
+    }
+}
+
+fn rank_without_definitions(observation: &Observation) -> DataRank {
+    let is_outside_majority = |difference: &Difference| difference.is_outside_majority(&observation.member.name);
+    match data_rank(observation) {
+        DataRank::AccountsLost => DataRank::AccountsLost,
+        _ if observation.consistency.differences.iter().any(is_outside_majority) => DataRank::Differs,
+        _ => DataRank::Agrees,
     }
 }
 
@@ -115,7 +187,10 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
-    use crate::fixtures::{down_member, primary_member, reachable, unreachable_peer, writer_status};
+    use crate::fixtures::{
+        column_difference, down_member, members_with_difference, primary_member, reachable, unreachable_peer,
+        writer_status,
+    };
     use crate::types::writer::WriterStatus;
 
     fn healthy_peer(n: u32) -> PeerStatus {
@@ -138,6 +213,35 @@ mod tests {
             assert_eq!(choose_switchover_target("mysql/0", &peers).map(|m| m.index), Ok(chosen));
             assert_eq!(check_switchover_target("mysql/1", &peers).is_ok(), can_be_named);
         });
+    }
+
+    #[test]
+    fn role_moves_to_other_columns_only_if_the_member_is_named() {
+        let other_index = Difference { column_groups: Vec::new(), ..column_difference(&[&[1, 2], &[0]], Some(0)) };
+        let rows = [
+            (0, column_difference(&[&[1, 2], &[0]], Some(0)), None, "only the writer has the right columns"),
+            (0, column_difference(&[&[0, 2], &[1]], Some(0)), Some(2), "one standby has them too"),
+            (0, column_difference(&[&[0, 1], &[2]], Some(2)), Some(2), "the reference has lost the role in a failover"),
+            (0, column_difference(&[&[0, 2], &[1]], None), Some(2), "without a reference, the writer's columns count"),
+            (0, column_difference(&[&[1, 2], &[0]], None), None, "without a reference, and only the writer has them"),
+            (0, other_index, Some(1), "the columns are equal"),
+            (1, column_difference(&[&[1, 2], &[0]], Some(0)), Some(1), "mysql/0 has no role to hand over"),
+        ];
+        check_all_rows(rows, |(writer, difference, expected, case)| {
+            let peers = members_with_difference(writer, &difference).map(reachable);
+            let chosen = choose_switchover_target("mysql/0", &peers).map(|member| member.index);
+            assert_eq!(chosen.clone().ok(), expected, "{case}");
+            assert!(matches!(chosen, Ok(_) | Err(SwitchoverRefused::OtherColumns(_))), "{case}");
+            assert!(check_switchover_target("mysql/1", &peers).is_ok(), "{case}");
+        });
+    }
+
+    #[test]
+    fn member_out_of_rotation_is_no_alternative_to_other_columns() {
+        let [writer, damaged, good] = members_with_difference(0, &column_difference(&[&[0, 2], &[1]], Some(0)));
+        let peers = [damaged, Observation { out_of_rotation: true, ..good }].map(reachable);
+        let obstacle = find_required_successor(&writer, &peers).unwrap_err().to_string();
+        assert_eq!(obstacle, "table shop.orders is missing or has other columns on mysql/1 than on mysql/0");
     }
 
     #[test]

@@ -113,6 +113,8 @@ pub enum ProxyContact {
 /// How well a healthy member suits the writer role. A lower value is better, and earlier fields matter more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Candidacy {
+    /// Whether a member with a better data rank is serving. This member then takes the role only if a switchover names it.
+    pub is_outranked: bool,
     /// Whether a switchover, restart or BOSH drain is moving clients away from the member.
     pub is_draining: bool,
     /// Whether the member passes its health check only because no other member serves.
@@ -124,6 +126,7 @@ pub struct Candidacy {
 
 impl Candidacy {
     pub const BEST: Candidacy = Candidacy {
+        is_outranked: false,
         is_draining: false,
         is_last_resort: false,
         is_unreached_by_proxies: false,

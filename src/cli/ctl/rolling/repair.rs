@@ -13,9 +13,11 @@ use host::program::command_line::find_member;
 use protocol::coordinator::StartupProgressTracker;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
-use protocol::rules::leave::{BoshStopIntent, check_leave};
+use protocol::rules::leave::{BoshStopIntent, LeaveRefused, check_leave};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::repair::check_repair_source;
+use protocol::rules::switchover::OtherColumns;
+use protocol::types::cluster_topology::Member;
 use protocol::types::consistency::Difference;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
@@ -76,7 +78,8 @@ impl RepairArgs {
             return Ok(ProgramExit::Done);
         }
         let operation = RollingMemberOperation::new(config.self_and_peers()?.0, config)?;
-        operation.run_fenced(|| self.stop_and_quarantine(&operation, source, own.wsrep.is_some()))?;
+        let successor = OtherColumns::find(donor, &own).and(config.cluster.member(source));
+        operation.run_fenced(|| self.stop_and_quarantine(&operation, source, successor, own.wsrep.is_some()))?;
         wait_until_synced(config, own.monitoring.crashes.total)
             .with_context(|| format!("{local} is not Synced yet, and its supervisor keeps trying to copy {source}"))?;
         print_line!("{local} is Synced and has the data of {source}.");
@@ -84,7 +87,13 @@ impl RepairArgs {
         Ok(ProgramExit::Done)
     }
 
-    fn stop_and_quarantine(&self, operation: &RollingMemberOperation, source: &str, has_sql: bool) -> Result<()> {
+    fn stop_and_quarantine(
+        &self,
+        operation: &RollingMemberOperation,
+        source: &str,
+        successor: Option<&Member>,
+        has_sql: bool,
+    ) -> Result<()> {
         let config = operation.config;
         let recheck = || {
             let (own, others) = (observe_local_member(config)?, AgentClient::poll_peers(config, false));
@@ -93,7 +102,7 @@ impl RepairArgs {
         recheck()?;
         // A handover needs a login. Without one, the role moves when the server stops.
         if has_sql {
-            self.grace.with_clients_drained(config, operation.member, None, || {
+            self.grace.with_clients_drained(config, operation.member, successor, || {
                 recheck().and_then(|()| stop_member(operation))
             })?;
         } else {
@@ -121,9 +130,11 @@ fn check_repair<'a>(own: &Observation, others: &'a [PeerStatus], source: &str) -
     if let Some(busy) = reachable().find(|o| o.supervisor.status().is_some_and(|status| status.fence.is_some())) {
         return Err(format!("another operation has fenced {}; try again when it has finished", busy.member.name));
     }
-    check_leave(own, others, BoshStopIntent { restarts: true, ..BoshStopIntent::default() })
-        .map_err(|refusal| format!("{} may not stop now: {refusal}", own.member.name))?;
-    Ok(donor)
+    match check_leave(own, others, BoshStopIntent { restarts: true, ..BoshStopIntent::default() }) {
+        // The operator has chosen the source's columns.
+        Ok(_) | Err(LeaveRefused::OtherColumns(_)) => Ok(donor),
+        Err(refusal) => Err(format!("{} may not stop now: {refusal}", own.member.name)),
+    }
 }
 
 fn print_differences(own: &Observation, donor: &Observation) {

@@ -26,11 +26,13 @@ pub fn evaluate_candidacy(facts: &CandidacyFacts) -> Option<Candidacy> {
     let CandidacyFacts { own, health, .. } = *facts;
     // An impaired writer is better than none, if no member takes over and it may not leave.
     let may_reopen = facts.is_handover_overdue && health.state.is_write_impaired();
+    let is_outranked = health.state == HealthState::Diverged;
     let mut histories = facts.peer_histories.iter().copied().chain([&own.member_state.epoch_history]);
-    if !(health.healthy || may_reopen) || histories.any(|known| lacks_commits_of(own, known)) {
+    if !(health.healthy || may_reopen || is_outranked) || histories.any(|known| lacks_commits_of(own, known)) {
         return None;
     }
     Some(Candidacy {
+        is_outranked,
         is_draining: facts.is_draining,
         is_last_resort: health.state.is_write_impaired() || health.state == HealthState::OutOfRotation,
         is_unreached_by_proxies: !matches!(facts.proxy_contact, ProxyContact::Lasting | ProxyContact::New),
@@ -47,7 +49,7 @@ mod tests {
     use crate::fixtures::primary_of_three;
 
     #[test]
-    fn unhealthy_member_is_a_candidate_only_for_its_own_overdue_role() {
+    fn unhealthy_member_is_a_candidate_only_if_outranked_or_for_its_own_overdue_role() {
         let (serving, impaired) =
             (HealthState::Serving { connections_exhausted: false }, HealthState::DiskFault(String::new()));
         let last_resort = Candidacy { is_last_resort: true, ..Candidacy::BEST };
@@ -58,6 +60,13 @@ mod tests {
             (true, HealthState::OutOfRotation, ProxyContact::Lasting, false, Some(last_resort)),
             (false, impaired.clone(), ProxyContact::Lasting, false, None),
             (false, impaired, ProxyContact::Lasting, true, Some(last_resort)),
+            (
+                false,
+                HealthState::Diverged,
+                ProxyContact::Lasting,
+                false,
+                Some(Candidacy { is_outranked: true, ..Candidacy::BEST }),
+            ),
             (false, HealthState::Unresponsive, ProxyContact::Lasting, true, None),
         ];
         check_all_rows(rows, |(healthy, state, proxy_contact, is_handover_overdue, expected)| {

@@ -171,7 +171,10 @@ fn decide_as_writer(facts: &WriterFacts, view: &WriterView) -> WriterAction {
         HandoverReason::ReadOnly => false,
     };
     let named = facts.requested_successor.filter(|_| reason == HandoverReason::Requested);
-    let is_successor = |peer: &&WriterStatus| can_succeed(peer, reason) && named.is_none_or(|name| name == peer.member);
+    let is_successor = |peer: &&WriterStatus| match named {
+        Some(name) => name == peer.member && peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining),
+        None => can_succeed(peer, reason),
+    };
     let best = peers_in_view(facts, view).filter(is_successor).min_by_key(|peer| (peer.candidacy, &peer.member));
     let successor = best.filter(|_| may_move).map(|peer| peer.member.clone());
     if successor.is_some() || reason == HandoverReason::Stopping {
@@ -186,7 +189,7 @@ fn decide_as_writer(facts: &WriterFacts, view: &WriterView) -> WriterAction {
 /// Returns whether `peer` would be free of the reason for which the writer hands over.
 pub fn can_succeed(peer: &WriterStatus, reason: HandoverReason) -> bool {
     let is_reached = reason != HandoverReason::Unreached || peer.proxy_contact == ProxyContact::Lasting;
-    is_reached && peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining)
+    is_reached && peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining && !candidacy.is_outranked)
 }
 
 /// Returns how long the role must have been vacant before this member claims it; `None` if it is not a candidate.
@@ -202,6 +205,9 @@ fn claim_delay(facts: &WriterFacts, view: &WriterView) -> Option<Duration> {
             facts.peers.iter().find(|peer| Some(peer.member.as_str()) == holder).and_then(|p| p.successor.as_deref())
         }
     };
+    if facts.candidacy?.is_outranked && successor != Some(facts.me) {
+        return None;
+    }
     let rank = |name: &str, candidacy| (Some(name) != successor, candidacy, Some(name) != last_holder, name.to_owned());
     let own_rank = rank(facts.me, facts.candidacy?);
     let is_better = |peer: &&WriterStatus| peer.candidacy.is_some_and(|c| rank(&peer.member, c) < own_rank);

@@ -8,6 +8,7 @@ use crate::rules::data_rank::DataRank;
 use crate::types::writer::WriterRecord;
 
 const CLAIM: WriterAction = WriterAction::Claim { previous_term: 7 };
+const OUTRANKED: Candidacy = Candidacy { is_outranked: true, ..Candidacy::BEST };
 
 /// Returns a view of these members in which `holder` made the claim of term 7.
 fn view(holder: u32, members: &[u32]) -> WriterView {
@@ -125,6 +126,8 @@ fn best_candidate_claims_first() {
         (view(1, &[0, 1]), vec![closed(0)], Some(Candidacy::BEST), Some(0), "the last holder"),
         (view(0, &[0, 1, 2]), vec![naming("mysql/2"), closed(2)], Some(Candidacy::BEST), Some(1), "another is named"),
         (view(0, &[0, 1, 2]), vec![naming("mysql/1"), closed(2)], Some(donor), Some(0), "it is named"),
+        (view(0, &[1, 2]), vec![closed(2)], Some(OUTRANKED), None, "a better member is serving"),
+        (view(0, &[0, 1, 2]), vec![naming("mysql/1"), closed(2)], Some(OUTRANKED), Some(0), "outranked, but named"),
         (view(0, &[1, 2]), vec![], None, None, "it is unhealthy"),
     ];
     check_all_rows(rows, |(view, peers, candidacy, expected, case)| {
@@ -151,6 +154,14 @@ fn writer_hands_over_only_to_a_member_that_ends_the_reason() {
         (Some(Requested), Some("mysql/2"), false, vec![closed(0), unhealthy(2)], StayOpen),
         (Some(Requested), None, false, vec![draining(0), unhealthy(2)], StayOpen),
         (Some(Unhealthy), None, false, vec![unhealthy(0), closed(2)], hand_over(Unhealthy, Some("mysql/2"))),
+        (Some(Requested), None, false, vec![closed_with(0, OUTRANKED)], StayOpen),
+        (
+            Some(Requested),
+            Some("mysql/0"),
+            false,
+            vec![closed_with(0, OUTRANKED)],
+            hand_over(Requested, Some("mysql/0")),
+        ),
         (Some(Unhealthy), None, false, vec![unhealthy(0)], StayOpen),
         (Some(Unhealthy), None, true, both(), StayOpen),
         (

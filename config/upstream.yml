@@ -77,7 +77,7 @@ mariadb/mariadb-10.11.19.tar.gz:
   version: '10.11.19'
   license: GPL-2.0-only AND LGPL-2.1-or-later
   shipped: true
-  note: "10.11 has long-term support until February 2028. All tests run on this series."
+  note: "10.11 has long-term support until February 2028. All tests run on this series. Modified by src/mariadb-patches, under GPL-2.0-only."
   source: mariadb
   series: '10.11'
   url: https://archive.mariadb.org/mariadb-%{version}/source/mariadb-%{version}.tar.gz
@@ -86,7 +86,7 @@ mariadb/mariadb-11.8.10+ds.tar.xz:
   version: '11.8.10'
   license: GPL-2.0-only AND LGPL-2.1-or-later
   shipped: true
-  note: "The second long-term support series. Debian's repack, without the bundled readline, wolfSSL and zlib."
+  note: "The second long-term support series. Debian's repack, without the bundled readline, wolfSSL and zlib. Modified by src/mariadb-patches, under GPL-2.0-only."
   source: mariadb
   series: '11.8'
 mariadb/pcre2-10.48.tar.gz:
@@ -94,7 +94,7 @@ mariadb/pcre2-10.48.tar.gz:
   version: '10.48'
   license: BSD-3-Clause WITH PCRE2-exception AND BSD-2-Clause
   shipped: true
-  note: "Includes the sljit JIT compiler."
+  note: "Built without its JIT compiler, sljit."
   source: pcre2
   url: https://github.com/PCRE2Project/pcre2/releases/download/pcre2-%{version}/pcre2-%{version}.tar.gz
 rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:

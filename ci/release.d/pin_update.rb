@@ -24,6 +24,7 @@ module Release
       Dir.mktmpdir(nil, File.join(@root, 'target')) do |dir|
         moves, current = groups.flat_map { |blobs| download_newest(blobs, dir) }.partition(&:changed?)
         current.each { |move| puts "#{move.blob.path} stays: no newer archive is available" }
+        moves.each { |move| check_patches(move, dir) }
         moves.each { |move| apply(move) }
         moves.flat_map { |move| packages_using(move.path) }.uniq
       end
@@ -71,6 +72,22 @@ module Release
     end
 
     def packages_using(path) = Package.all(@root).select { |package| package.includes?(path) }.map(&:name)
+
+    # Raises Error unless the release's own patches apply to the new MariaDB archive, as they must in its package.
+    def check_patches(move, dir)
+      return unless move.blob.source == 'mariadb'
+
+      package = Package.all(@root).find { |it| it.includes?(move.path) }
+      source = Dir.mktmpdir(nil, dir)
+      system('tar', 'xf', move.download, '--strip-components=1', '-C', source) or
+        raise Error, "no pin was moved: could not unpack #{move.path}"
+      package.globs.grep(/\.patch\z/).flat_map { |glob| package.matches(glob).sort }.each do |name, file|
+        next if system('patch', '--batch', '--forward', '--fuzz=0', '--silent', '-p1', '-d', source, '-i', file)
+
+        raise Error, "no pin was moved: src/#{name} does not apply to #{move.path}. " \
+                     'Update it, or remove it if upstream has a fix'
+      end
+    end
 
     def apply(move)
       puts "#{move.blob.path} -> #{move.path}"

@@ -86,7 +86,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
             'CREATE FUNCTION one() RETURNS INT DETERMINISTIC RETURN 1; ' \
             'CREATE TRIGGER twice BEFORE INSERT ON items FOR EACH ROW SET NEW.n = 2 * NEW.n; ' \
             'CREATE EVENT clean ON SCHEDULE EVERY 1 DAY DO DELETE FROM items WHERE n < 0')
-    dump, extract, engines, keep_checks, strip_definers, load, compare = guide('Import a dump', language: 'sh')
+    dump, extract, engines, strip_definers, load, compare = guide('Import a dump', language: 'sh')
     shell = lambda do |command|
       path = '/var/vcap/packages/mariadb-galera/bin:/var/vcap/packages/mariadb/bin'
       lab.exec(0, 'bash', '-c',
@@ -101,7 +101,6 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     expect(shell.('grep -e ^USE -e mariadb_galera shop.sql | sort -u').out).to eq("USE `shop`;\n")
     rows(0, 'DROP DATABASE shop')
     expect(shell.(engines).text).to be_empty
-    expect(shell.("#{keep_checks}grep -o ' UNIQUE_CHECKS=[01]' shop.sql").text).to eq('UNIQUE_CHECKS=1')
     expect(shell.("#{strip_definers}! grep DEFINER= shop.sql")).to be_ok
     expect(shell.(load)).to be_ok
     expect_identical_members

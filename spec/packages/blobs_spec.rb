@@ -135,6 +135,22 @@ RSpec.describe 'ci/release blobs' do
       expect(read(Release::Blob::UPSTREAM)).to eq(expected)
     end
 
+    it 'moves MariaDB only to a version to which the patches of the release apply' do
+      write('packages/mariadb/spec', { 'files' => ['mariadb/mariadb-10.11.*.tar.gz', 'patches/*.patch'] }.to_yaml)
+      write('src/patches/01-fix.patch', "--- a/file\n+++ b/file\n@@ -1 +1 @@\n-defect\n+fix\n")
+      write(Release::Blob::INDEX, { 'mariadb/mariadb-10.11.1.tar.gz' => entry('old') }.to_yaml)
+      write(Release::Blob::UPSTREAM, "mariadb/mariadb-10.11.1.tar.gz:\n  version: '10.11.1'\n  source: mariadb\n")
+      update_to = lambda do |content, **options|
+        write('server/file', content)
+        archive = IO.popen(%w[tar cz server], 'rb', chdir: root, &:read)
+        server.publish('mariadb 10.11.2-1' => { 'mariadb_10.11.2.orig.tar.gz' => archive })
+        run('ci/release blobs --update mariadb/mariadb-10.11.1.tar.gz', **options)
+      end
+      expect { expect(update_to.call("other\n", exit_code: 1)).to include('src/patches/01-fix.patch does not apply') }
+        .not_to(change { config })
+      expect(update_to.call("defect\n")).to include('-> mariadb/mariadb-10.11.2.tar.gz')
+    end
+
     it 'moves the upstream archive together with its patches, and its URL follows' do
       publish('3.0.2-1')
       server.files['/upstream/haproxy-3.0.2.tar.gz'] = 'source 3.0.2'

@@ -26,6 +26,7 @@ child-locks-parent:
     other> UPDATE orders SET total = 0 WHERE id = 1
 
 savepoint-crash:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: crash, last_statement: '\Arollback\s+(work\s+)?to\s', detail: '\Awriter: got signal 11', schema: 'SEQUENCE=1|temporary'}
   cases:
@@ -59,6 +60,7 @@ savepoint-crash:
     COMMIT
 
 unchecked-bulk-insert:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - kind: [member_rows, removed]
     after_error: true
@@ -138,6 +140,7 @@ no-primary-key:
 # ---- DDL that depends on the session ----
 
 ddl-in-session-time-zone:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: [member_rows, member_definitions], last_statement: '\A(create|alter)\s', settings: time_zone, detail: '\nstandby: [^\n]*(\d{4}-\d\d-\d\d|\d{8})[^\n]*\nwriter: [^\n]*(\d{4}-\d\d-\d\d|\d{8})'}
   cases:
@@ -158,6 +161,7 @@ ddl-in-session-time-zone:
     ALTER TABLE orders ADD created DATETIME DEFAULT CURRENT_TIMESTAMP
 
 ddl-timeout:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\A(?!insert|replace|update|delete|select|load|commit)', detail: '\A(writer: error 1969|.*standby: error 1969)'}
   cases:
@@ -204,6 +208,7 @@ ddl-under-lock-tables:
     CREATE TABLE items (id INT PRIMARY KEY)
 
 ddl-on-read-only-server:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, detail: '\Awriter: error (1290 [^\n]*read-only|1792)'}
   cases:
@@ -292,6 +297,7 @@ other-session-settings:
 # ---- DDL that the other members get in another form, or not at all ----
 
 create-view-if-not-exists:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\Acreate\s.*view\s+if\s+not\s+exists', detail: '\Awriter: OK\nstandby: error 1050'}
   cases:
@@ -304,6 +310,7 @@ create-view-if-not-exists:
     CREATE OR REPLACE VIEW recent AS SELECT 1
 
 drop-if-exists-with-temporary-table:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\Adrop\s+table\s+if\s+exists.*,', detail: '\Awriter: OK\nstandby: error 1051'}
   cases:
@@ -317,14 +324,19 @@ drop-if-exists-with-temporary-table:
     DROP TABLE IF EXISTS missing
 
 other-engine-copy-stays-on-writer:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, last_statement: '\Acreate\s.*engine\s*=?\s*(?!innodb)\w.*\bselect\b', detail: 'standby: missing'}
+  - {kind: member_definitions, last_statement: '\Acreate\s+or\s+replace\s+table.*\bengine\b', detail: 'writer: missing'}
   cases:
   - |
     CREATE TABLE cache (PRIMARY KEY (id)) ENGINE = MEMORY SELECT 1 AS id
+  - |
+    CREATE TABLE buyers (id INT PRIMARY KEY)
+    CREATE OR REPLACE TABLE buyers (id INT PRIMARY KEY) ENGINE = MyISAM
 
 partitioned-copy-stays-on-writer:
-  builds: [debian-10.11, shipped-10.11]
+  builds: [debian-10.11]
   patterns:
   - {kind: member_definitions, last_statement: '\Acreate\s.*partition\s+by.*\bselect\b', detail: 'standby: missing'}
   cases:
@@ -337,15 +349,12 @@ partitioned-copy-stays-on-writer:
 
 failed-copy-or-replacement:
   patterns:
-  - {kind: member_definitions, last_statement: '\Acreate\s+or\s+replace\s+table.*\b(select|engine)\b', detail: 'writer: missing'}
+  - {kind: member_definitions, last_statement: '\Acreate\s+or\s+replace\s+table.*\bselect\b', detail: 'writer: missing'}
   - {kind: member_rows, last_statement: '\Acreate\s+table.*\bselect\b.*\w\(', schema: 'FUNCTION test\.'}
   cases:
   - |
     CREATE TABLE buyers (id INT PRIMARY KEY)
     CREATE OR REPLACE TABLE buyers (PRIMARY KEY (id)) SELECT 1 AS id UNION ALL SELECT 1
-  - |
-    CREATE TABLE buyers (id INT PRIMARY KEY)
-    CREATE OR REPLACE TABLE buyers (id INT PRIMARY KEY) ENGINE = MyISAM
   - |
     CREATE TABLE seen (id INT PRIMARY KEY)
     CREATE FUNCTION see(n INT) RETURNS INT BEGIN INSERT INTO seen VALUES (n); RETURN n; END
@@ -498,6 +507,17 @@ automatic-history-partitions:
     UNLOCK TABLES
 
 # ---- Refusals and errors, which change nothing ----
+
+ddl-outlasts-timeout:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, last_statement: '\A(set\s+statement\s.*\bfor\s+)?alter\s', detail: '\Aplain: error 1969.*writer: OK'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    INSERT INTO orders SELECT seq FROM seq_1_to_50000
+    SET max_statement_time = 0.02
+    ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY
 
 other-engines:
   patterns:

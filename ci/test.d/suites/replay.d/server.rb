@@ -68,6 +68,15 @@ module Replay
                          connect_timeout: TIMEOUT, read_timeout: TIMEOUT, **options)
     end
 
+    # Keeps the server from opening any file while the block runs.
+    def without_file_descriptors
+      limit = File.read("/proc/#{@pid}/limits")[/^Max open files\s+(\d+)/, 1]
+      Lab.run!('prlimit', "--pid=#{@pid}", '--nofile=0:')
+      yield
+    ensure
+      Lab.run!('prlimit', "--pid=#{@pid}", "--nofile=#{limit}:")
+    end
+
     # Gives `query` a new connection.
     def reconnect
       @admin&.close

@@ -14,9 +14,16 @@ module Chaos
     STORE = '/var/vcap/store/mariadb'
     CTL = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
 
-    def initialize(lab, log, accepted_losses)
+    # DDL that fails on every member, and DDL that fails only in the client's session, and so on the writer.
+    FAILING_DDL = {
+      'everywhere' => 'ALTER TABLE chaos.orders ADD UNIQUE (price)',
+      'strict' => 'SET innodb_strict_mode = ON; ' \
+                  'ALTER TABLE chaos.orders ADD discount INT AFTER id, KEY_BLOCK_SIZE = 3'
+    }.freeze
+
+    def initialize(lab, log, accepted_losses, transactions = nil)
       @unfinished_deploys = 0
-      @lab, @log, @accepted_losses = lab, log, accepted_losses
+      @lab, @log, @accepted_losses, @transactions = lab, log, accepted_losses, transactions
       @disks = Hash.new { |h, name| h[name] = Disk.new(lab, name) }
       all.each { |i| disk(i) }
       @power = Hash.new { |h, k| h[k] = Mutex.new }
@@ -265,6 +272,15 @@ module Chaos
       all.each { |i| heal(i) }
     end
 
+    # Cuts each target off from the other members and the arbitrator.
+    def during_cut(item)
+      nodes = @lab.members + @lab.instances_with_job('arbitrator')
+      links = item.on.flat_map { |i| (nodes - [member_name(i)]).map { |other| [member_name(i), other].sort } }
+      links.uniq.each { |link| @lab.cut_link(*link) }
+      yield
+      @lab.heal
+    end
+
     def stale_node(item) = StaleNode.new(@lab, item.on.first, @log).run(item.how.split)
 
     # Cuts proxies off from each other, or from the target and the member after it.
@@ -495,14 +511,31 @@ module Chaos
       log_result(item.on.first, sql(item.on.first, statement))
     end
 
-    # Runs DDL that fails on the target only: under a timeout on the writer, or with a file in its way on a standby. If
-    # the target stayed in the cluster, the clients' next numbers would land in the wrong column.
+    # Sends failing DDL to the writer. A table lock delays it on the targets.
+    def during_held_ddl(item)
+      delete_quarantines
+      writer = @lab.members.index(@transactions.last_writer)
+      locks = item.on.map { |i| Lab::PersistentClient.new(@lab.vm(member_name(i)), Lab::SOCKET_CLIENT) }
+      # An order would wait for the lock too, and flow control would then keep the DDL from being replicated.
+      client = @transactions.without_orders do
+        locks.each { |lock| lock.query_once('LOCK TABLES chaos.orders READ') or raise Lab::Error, 'no table lock' }
+        Thread.new { log_result(writer, sql(writer, FAILING_DDL.fetch(item.how))) }.tap { sleep 0.5 }
+      end
+      yield
+    ensure
+      locks&.each(&:close)
+      client&.join
+    end
+
+    def delete_quarantines = all.each { |i| sh(i, "rm -rf #{STORE}/data.quarantined-* #{STORE}/data.abandoned-*") }
+
+    # Runs DDL that fails on the target only: in strict mode on the writer, or with a file in its way on a standby. If
+    # the writer stayed in the cluster, the clients' next orders would land in the wrong columns.
     def one_sided_ddl(item)
       index = item.on.first
-      all.each { |i| sh(i, "rm -rf #{STORE}/data.quarantined-* #{STORE}/data.abandoned-*") }
-      if item.how == 'timeout'
-        alter = 'ALTER TABLE chaos.numbers ADD shifted INT AFTER id, ALGORITHM=COPY'
-        log_result(index, sql(index, "SET max_statement_time = 0.03; #{alter}"))
+      delete_quarantines
+      if item.how == 'strict'
+        log_result(index, sql(index, FAILING_DDL.fetch('strict')))
       else
         sh(index, "runuser -u vcap -- touch #{STORE}/data/chaos/one_sided.ibd")
         log_result(index - 1, sql(index - 1, 'CREATE TABLE chaos.one_sided (id INT PRIMARY KEY)'))

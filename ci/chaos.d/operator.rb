@@ -48,6 +48,14 @@ module Chaos
       true
     end
 
+    # Runs a `galera-ctl repair` command on the member, and returns its result.
+    def repair(member, command)
+      result = @lab.exec(member, *command.split, '--confirm-data-loss', member, limit: 300)
+      record_action("#{command} on #{member}", result)
+      record_refusal("#{member}: #{command}", result) if refused?(result)
+      result
+    end
+
     private
 
     def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
@@ -107,12 +115,6 @@ module Chaos
       result = @lab.run_errand('bootstrap', instance: instance).values.first
       record_action(command, result)
       record_refusal(command, result) if refused?(result)
-    end
-
-    def repair(member, command)
-      result = @lab.exec(member, *command.split, '--confirm-data-loss', member, limit: 300)
-      record_action("#{command} on #{member}", result)
-      record_refusal("#{member}: #{command}", result) if refused?(result)
     end
 
     # A recommended command that is then refused counts as a bug in the diagnosis.

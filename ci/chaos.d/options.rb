@@ -38,6 +38,12 @@ module Chaos
       default_manifest(ops: ops, properties: properties).tap { |it| it.members, it.arbitrator = members, members == 2 }
     end
 
+    # The default manifest with three members or, for every third group of seeds, two and an arbitrator.
+    def self.for_votes(seed, ops:, properties:)
+      members = [3, 3, 2][seed / SEEDS_PER_CLUSTER % 3]
+      default_manifest(ops: ops, properties: properties).tap { |it| it.members, it.arbitrator = members, members == 2 }
+    end
+
     def ops
       return Lab::OpsFiles.default(*('arbitrator' if arbitrator)) + extra_ops if is_default
 

@@ -32,6 +32,7 @@ module Chaos
         | positions compared | #{sum('positions', &:to_i)} |
         | acknowledged writes lost, including accepted losses | #{sum('lost')} |
         | schedules that needed an operator | #{@records.count { |r| r['operator'].any? }} |
+        | schedules in which a member missed a vote | #{@records.count { |r| r['missed_vote'] }} |
         | schedules that failed | #{@records.count { |r| r['failures'].any? }} |
 
         | time from repair until all members are Synced | schedules | median | p90 | max |

@@ -10,6 +10,7 @@ require_relative 'faults'
 require_relative 'switchovers'
 require_relative 'transactions'
 require_relative 'writer_faults'
+require_relative 'missed_vote'
 require_relative 'operation'
 require_relative 'operator'
 require_relative 'invariants'
@@ -39,11 +40,12 @@ module Chaos
 
     def failed? = @failures.any?
 
-    def call(backups: false, transactions: false)
+    def call(backups: false, transactions: false, votes: false)
       await_health('the initial cluster to be healthy', 90)
       Workload.prepare(@lab)
       @workload.start
-      @transactions = Transactions.new(@lab).tap(&:start) if transactions
+      # Most votes end in an SST or two, after which a member takes minutes to catch up with busy clients.
+      @transactions = Transactions.new(@lab, pause: votes ? 0.4 : 0.02).tap(&:start) if transactions
       sleep 1
       perform_operation if @operation
       return self if failed?
@@ -55,6 +57,7 @@ module Chaos
       @invariants = Invariants.new(@lab, @workload)
       await_recovery
       redeploy if @failures.empty? && @faults.half_deployed?
+      check_missed_vote if transactions && @failures.empty?
       check_diagnosis if @failures.empty?
       check_writes(@repaired_at + @seconds) if @failures.empty?
       check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
@@ -120,7 +123,7 @@ module Chaos
     end
 
     def inject_faults
-      @faults, from = Faults.new(@lab, method(:log), @accepted_losses), now
+      @faults, from = Faults.new(@lab, method(:log), @accepted_losses, @transactions), now
       threads = @schedule.items.map do |item|
         Thread.new do
           sleep [item.at - (now - from), 0].max
@@ -199,6 +202,15 @@ module Chaos
       @lab.deploy(nodes: @options.members, force: true)
     end
 
+    def check_missed_vote
+      @missed_vote = MissedVote.new(@lab, @transactions, @operator).tap(&:call)
+      @failures.concat(@missed_vote.failures)
+      return unless @missed_vote.outcome && @failures.empty?
+
+      # The rows of a table stay suspect until a data check has compared them.
+      Lab.wait('the repairs to end the difference', 240, pause: 1) { @operator.diagnose&.fetch('code') == 'Healthy' }
+    end
+
     # Checks that `galera-ctl diagnose` also reports Healthy.
     def check_diagnosis
       Lab.wait('the diagnosis to be Healthy', 30, pause: 1) { @operator.diagnose&.fetch('code') == 'Healthy' }
@@ -248,8 +260,8 @@ module Chaos
 
     def recovery_method
       if @operator.actions.any?
-        kinds = @operator.actions.map { |action| action[/rejoin|galera-ctl bootstrap|errand|monit|maintenance/] }.uniq
-        return "operator: #{kinds.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}"
+        kinds = @operator.actions.map { |action| action[/rejoin|repair|galera-ctl bootstrap|errand|monit|maintenance/] }
+        return "operator: #{kinds.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}"
       end
       return 'never' unless @seconds
 
@@ -267,7 +279,7 @@ module Chaos
                   'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads,
                   'lost' => @invariants&.lost || 0,
                   'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method,
-                  'operator' => @operator.actions,
+                  'operator' => @operator.actions, 'missed_vote' => @missed_vote&.outcome,
                   'transactions' => @transactions&.count, 'writer_changes' => @transactions&.writer_changes,
                   'reconnect_reads' => ledger.reconnect_reads, 'positions' => @positions&.samples,
                   'failures' => @failures)
@@ -288,6 +300,7 @@ module Chaos
       if @transactions
         facts << "#{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer"
       end
+      facts << "a missed vote, with #{@missed_vote.outcome}" if @missed_vote&.outcome
       facts << @backup_check
       "seed #{@seed}: ok, #{facts.compact.map(&:to_s).join(', ')} (#{(Time.now - @started_at).round} s total)"
     end

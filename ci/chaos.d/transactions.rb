@@ -10,6 +10,7 @@ module Chaos
   #
   # - List clients read and append to a few lists at SERIALIZABLE. HistoryCheck judges their history.
   # - Mutex clients take a lock, and insert the next number of a series. A duplicate shows that two held the lock.
+  # - Order clients insert into the table that one-sided DDL changes. MissedVote judges their rows.
   class Transactions
     ACTIVE_KEYS = 5
     # The active keys advance after this many transactions, so that the lists stay short.
@@ -18,20 +19,31 @@ module Chaos
     QUERY_TIMEOUT = 15
     MUTEXES = { 'row' => [['START TRANSACTION', 'SELECT id FROM chaos.mutex FOR UPDATE'], ['COMMIT']],
                 'named' => [["SELECT GET_LOCK('chaos', 1000)"], ["DO RELEASE_LOCK('chaos')"]] }.freeze
+    # False for a row that was stored in the wrong columns.
+    IS_CORRECT_ORDER = 'price = 999 AND quantity = 2'
 
-    def initialize(lab) = (@lab, @history, @numbered_on, @errors, @threads = lab, [], [], Hash.new(0), [])
+    # The member that acknowledged each number.
+    attr_reader :numbered_on
+
+    # Each client waits for `pause` seconds between its transactions.
+    def initialize(lab, pause: 0.02)
+      @lab, @pause = lab, pause
+      @history, @numbered_on, @orders, @errors, @threads = [], [], [], Hash.new(0), []
+    end
 
     def start
       statements = ['CREATE TABLE chaos.lists (k INT PRIMARY KEY, v TEXT)',
                     "INSERT INTO chaos.lists SELECT seq, '' FROM chaos.seq_0_to_#{KEYS + ACTIVE_KEYS}",
                     'CREATE TABLE chaos.mutex (id INT PRIMARY KEY)', 'INSERT INTO chaos.mutex VALUES (1)',
                     'CREATE TABLE chaos.numbers (id SERIAL PRIMARY KEY, series CHAR(5), n INT, KEY (series, n))',
-                    "INSERT INTO chaos.numbers (series, n) SELECT 'fill', seq FROM chaos.seq_1_to_20000"]
+                    "INSERT INTO chaos.numbers (series, n) SELECT 'fill', seq FROM chaos.seq_1_to_20000",
+                    'CREATE TABLE chaos.orders (id CHAR(10) PRIMARY KEY, price INT, quantity INT)']
       result = @lab.sql(@lab.members.first, statements.join('; '))
       raise Lab::Error, "cannot create the tables: #{result}" unless result.ok?
 
       (proxies.any? ? proxies : @lab.members).each do |instance|
         2.times { client(instance, 'SERIALIZABLE') { |session, member| append_and_read(session, member) } }
+        client(instance, 'REPEATABLE READ') { |session| place_order(session) }
         MUTEXES.each_key do |series|
           client(instance, 'REPEATABLE READ') { |session, member| take_number(session, member, series) }
         end
@@ -41,6 +53,22 @@ module Chaos
     def stop
       @stopping = true
       @threads.each(&:join)
+    end
+
+    # Returns the IDs of the acknowledged orders. The other clients continue.
+    def stop_orders
+      @are_orders_stopped = true
+      @orders.dup
+    end
+
+    # Pauses the orders while the block runs.
+    def without_orders
+      @are_orders_stopped = true
+      # For the standbys to apply the last one.
+      sleep 0.5
+      yield
+    ensure
+      @are_orders_stopped = false
     end
 
     def committed = @history.select { |t| t.outcome == :committed }
@@ -112,12 +140,21 @@ module Chaos
       transaction.outcome = :unknown
       session.query('COMMIT')
       transaction.ended, transaction.outcome = now, :committed
-      sleep 0.02
+      sleep @pause
     rescue Lab::Connection::Lost => e
       # A deadlock has rolled the transaction back, and the session is still usable.
       raise unless e.message == 'ERROR 1213'
 
       transaction.outcome = :aborted
+    end
+
+    def place_order(session)
+      sleep 0.1
+      return if @are_orders_stopped
+
+      id = SecureRandom.hex(5)
+      session.query("INSERT INTO chaos.orders (id, price, quantity) VALUES ('#{id}', 999, 2)")
+      @orders << id
     end
 
     def take_number(session, member, series)
@@ -127,7 +164,7 @@ module Chaos
       last = session.query("SELECT COALESCE(MAX(n), 0) FROM chaos.numbers WHERE series = '#{series}'").dig(0, 0)
       session.query("INSERT INTO chaos.numbers (series, n) VALUES ('#{series}', #{Integer(last) + 1})", *unlock)
       @numbered_on << member
-      sleep 0.02
+      sleep @pause
     end
   end
 end

@@ -34,6 +34,17 @@ module Chaos
                     item(random, DISTURBANCES.slice('kill'), random.rand(17..35), target.call)])
     end
 
+    # The schedules of `--votes`: a table lock delays DDL on some members, and the network fails before they vote.
+    def self.draw_vote(seed)
+      random = Random.new(seed)
+      everyone = ['writer', 'standby', 'last standby']
+      targets = -> { [%w[writer], %w[standby], everyone].sample(random: random) }
+      Schedule.new([Schedule::Item.new(at: 1, fault: 'held-ddl', on: targets.call,
+                                       how: %w[everywhere strict].sample(random: random), for: random.rand(2..11)),
+                    Schedule::Item.new(at: random.rand(2.5..4.0).round(1), fault: 'cut', on: targets.call,
+                                       for: random.rand(5..12))])
+    end
+
     def self.draw(seed)
       random = Random.new(seed)
       moves = Array.new(5) { |n| item(random, MOVES, 1 + 8 * n + random.rand(3), 'writer') }
@@ -50,7 +61,7 @@ module Chaos
     def self.one_sided_ddl(random)
       target = %w[writer writer standby].sample(random: random)
       Schedule::Item.new(at: random.rand(2..36), fault: 'one-sided-ddl', on: [target],
-                         how: target == 'writer' ? 'timeout' : 'file', for: 0)
+                         how: target == 'writer' ? 'strict' : 'file', for: 0)
     end
 
     def self.item(random, kinds, at, target)
@@ -65,7 +76,7 @@ module Chaos
       index = lab.members.index(writer) || 0
       targets = { 'writer' => index, 'standby' => (index + 1) % lab.members.size,
                   'last standby' => (lab.members.each_index.to_a - [index]).last }
-      item.dup.tap { |aimed| aimed.on = item.on.map { |target| targets.fetch(target, target) } }
+      item.dup.tap { |aimed| aimed.on = item.on.map { |target| targets.fetch(target, target) }.uniq }
     end
   end
 end

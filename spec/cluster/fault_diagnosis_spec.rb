@@ -194,7 +194,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the health check to fail', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
     expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
     lab.exec(0, 'sh', '-c', "umount #{tmp}")
-    wait_warning('DataQuarantined', %r{mysql/0 .*DDL that took effect on the other members failed on it})
+    wait_warning('DataQuarantined', %r{mysql/0 .*DDL that may have taken effect on the other members failed})
     wait_healthy
     expect(rows(0, "SHOW INDEX FROM x.big WHERE Key_name = 'ib'").size).to eq(1)
     rows(1, 'DROP TABLE x.big')

@@ -49,6 +49,9 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       wait_for_log(logs, 'New COMPONENT: primary = no')
       release.call
       held.each { |member| wait("Galera to remove #{member}") { member_state(member).dig('data', 'inconsistency') } }
+      (held & standbys).each do |member|
+        wait("#{member} to name the error") { status_text(member).match?(/DDL statement.*?\(error 10(51|62)\)/) }
+      end
     end
   end
 

@@ -345,6 +345,13 @@ pub fn ddl_error_of_lost_vote(markers: &[LogMarker]) -> Option<u16> {
     line_of(LogMarkerKind::Inconsistent).is_some_and(is_same_vote).then_some(error)
 }
 
+/// Returns the error number that a member reported for the DDL statement at `seqno`, if that was the last such vote.
+pub fn ddl_error_voted_at(markers: &[LogMarker], seqno: u64) -> Option<u16> {
+    let vote = markers.iter().find(|marker| marker.kind == LogMarkerKind::DdlVote)?;
+    let (position, error) = parse_ddl_vote(&vote.last_line)?;
+    (position.rsplit_once(':')?.1.parse() == Ok(seqno)).then_some(error)
+}
+
 /// Returns the position and error number in the line that starts a vote on DDL. A vote on rows has a message too.
 fn parse_ddl_vote(line: &str) -> Option<(&str, u16)> {
     let (position, rest) = line.split_once(") initiates vote on ")?.1.split_once(',')?;

@@ -54,6 +54,14 @@ pub fn find_failed_ddl(status_file: &str, failed_seqnos: &[u64]) -> Option<Posit
     is_ddl.then_some(position)
 }
 
+/// Returns the error number of the last statement that failed in an applier. Galera logs none for a vote that it could
+/// not send. The message includes the client's statement, so use the number only for display.
+pub fn last_applier_statement_error(status_file: &str) -> Option<u16> {
+    let errors = serde_json::from_str::<StatusFile>(status_file).ok()?.errors;
+    let error = errors.iter().rfind(|error| error.msg.starts_with(APPLIER_STATEMENT_ERROR))?;
+    error.msg.rsplit_once("error code: ")?.1.trim().parse().ok()
+}
+
 /// Returns whether the server left the cluster over a write set that it never applied, because its SST had the result.
 /// `sst_info` is the `donor_galera_info` file, which starts with the position of that SST.
 ///
@@ -112,6 +120,13 @@ mod tests {
             let expected = is_found.then(|| AT.parse().unwrap());
             assert_eq!(find_failed_ddl(&status_file(errors), failed_seqnos), expected, "{case}");
         });
+    }
+
+    #[test]
+    fn applier_error_is_that_of_the_last_statement() {
+        let failed = |code| format!("Slave SQL: Error 'a' on query. Query: 'b', Internal MariaDB error code: {code}");
+        assert_eq!(last_applier_statement_error(&status_file(&[&failed(1050), &failed(1062), "other"])), Some(1062));
+        assert_eq!(last_applier_statement_error(&status_file(&["other"])), None);
     }
 
     #[test]

@@ -664,8 +664,10 @@ pub(super) fn adjust_advice_for_invalid_responses(
 /// Returns true if a member with this finding cannot become healthy without operator action.
 pub(super) fn needs_operator(finding: &MemberFinding) -> bool {
     use MemberCode::{AheadOfCluster, DiskFull, Inconsistent, JoinRefused, Misconfigured, TooManyConnections};
-    if let MemberFinding::InconsistentAfterFailedDdl { obstacle, .. } = finding {
-        return obstacle.is_some();
+    match finding {
+        MemberFinding::InconsistentAfterFailedDdl { obstacle, .. } => return obstacle.is_some(),
+        MemberFinding::InconsistentLikeAllReachable { .. } => return false,
+        _ => {}
     }
     matches!(
         finding.code(),

@@ -56,9 +56,10 @@ impl MemberFinding {
             (MemberFinding::InconsistentAfterFailedDdl { obstacle, .. }, MemberEvidence::SupervisorDetail(detail)) => {
                 obstacle.is_some() || *detail == ServerActivity::Inconsistent.to_string()
             }
-            (MemberFinding::Inconsistent { .. }, MemberEvidence::SupervisorDetail(detail)) => {
-                *detail == ServerActivity::Inconsistent.to_string()
-            }
+            (
+                MemberFinding::Inconsistent { .. } | MemberFinding::InconsistentLikeAllReachable { .. },
+                MemberEvidence::SupervisorDetail(detail),
+            ) => *detail == ServerActivity::Inconsistent.to_string(),
             (MemberFinding::StartingSqlNotOpen { .. }, MemberEvidence::SupervisorDetail(detail)) => {
                 *detail == ServerActivity::Starting(StartMode::Join).to_string()
             }

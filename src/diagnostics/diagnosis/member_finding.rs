@@ -55,6 +55,10 @@ pub enum MemberFinding {
         /// Why the supervisor cannot quarantine the data yet.
         obstacle: Option<String>,
     },
+    /// One failed DDL statement has removed this member and every other one that is reachable.
+    InconsistentLikeAllReachable {
+        error: Option<u16>,
+    },
     WsrepDisabled,
     NonPrimary,
     MinorityPartitioned,
@@ -237,7 +241,9 @@ impl MemberFinding {
             | Self::StaleMemberBehind(_)
             | Self::StaleMemberOlderView
             | Self::MemberDown(_) => MemberCode::MemberDown,
-            Self::Inconsistent { .. } | Self::InconsistentAfterFailedDdl { .. } => MemberCode::Inconsistent,
+            Self::Inconsistent { .. }
+            | Self::InconsistentAfterFailedDdl { .. }
+            | Self::InconsistentLikeAllReachable { .. } => MemberCode::Inconsistent,
             Self::WsrepDisabled
             | Self::ClusterNameMismatch
             | Self::TlsFailure(_)
@@ -346,6 +352,12 @@ impl fmt::Display for MemberFinding {
             MemberFinding::InconsistentAfterFailedDdl { error, obstacle } => {
                 write_failed_ddl_message(f, *error, obstacle.as_deref())
             }
+            MemberFinding::InconsistentLikeAllReachable { error } => write!(
+                f,
+                "was removed over a DDL statement that failed on every reachable member{}. Nothing is lost if the \
+                 cluster recovers with all members",
+                error.map_or(String::new(), |error| format!(" ({})", describe_ddl_error(error)))
+            ),
             MemberFinding::WsrepDisabled => {
                 f.write_str("mariadbd is running without Galera: writes to it are not replicated")
             }
@@ -531,7 +543,10 @@ fn format_queue_suffix(queue: u64) -> String {
 /// Returns the error number, with the usual cause if the error is one that makes DDL fail on some members only.
 pub(super) fn describe_ddl_error(error: u16) -> String {
     let cause = match error {
-        1317 | 1969 => ": max_statement_time was exceeded",
+        1099 | 1100 | 1192 => ": the session had run LOCK TABLES",
+        1317 => ": the statement was interrupted",
+        // Only on a server without the release's patches.
+        1969 => ": max_statement_time was exceeded",
         1227 | 1698 => ": the client lacked a privilege, so check the definers and role grants that it created",
         1021 | 1114 | 1878 => ": a disk is full",
         _ => "",

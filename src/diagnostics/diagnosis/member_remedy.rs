@@ -78,6 +78,7 @@ impl MemberRemedy {
                 run("make room for its quarantine, and it rejoins", "galera-ctl runbook Inconsistent")
             }
             F::InconsistentAfterFailedDdl { obstacle: None, .. }
+            | F::InconsistentLikeAllReachable { .. }
             | F::JoinRefused(JoinRefused::NotAppliedYet { .. }) => MemberRemedy::WAIT,
             F::MemberDown(_) | F::JoinRefused(_) => {
                 run("if it does not start, see on its VM what it is waiting for", SUPERVISOR_LOG_COMMAND)

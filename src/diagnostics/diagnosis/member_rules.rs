@@ -1,7 +1,9 @@
 //! Rules that diagnose a single member. The first match wins. A member outside the primary component is compared with
 //! that component.
 
-use galera::log_markers::{LogMarker, LogMarkerKind, ddl_error_of_lost_vote, last_component_status};
+use galera::log_markers::{
+    LogMarker, LogMarkerKind, ddl_error_of_lost_vote, ddl_error_voted_at, last_component_status,
+};
 use galera::sst_log::SstRole;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
@@ -383,17 +385,33 @@ fn classify_inconsistent(snapshot: &ClusterSnapshot, observation: &Observation) 
         Ok(_) | Err(JoinRefused::NotAppliedYet { .. }) => true,
         Err(_) => observation.process.is_some(),
     };
-    match observation.member_state.data.failed_ddl().zip(supervisor) {
-        Some((ddl, supervisor)) if snapshot.primary_component().is_some_and(may_join) => {
-            MemberFinding::InconsistentAfterFailedDdl { error: ddl.error, obstacle: supervisor.join_refusal.clone() }
+    let failed_ddl = observation.member_state.data.failed_ddl();
+    let error = failed_ddl.and_then(|ddl| ddl.error.or_else(|| ddl_error_on_peers(snapshot, ddl.seqno)));
+    let has_removed_all_reachable = |seqno| {
+        let mut reachable = snapshot.peers.iter().filter_map(PeerStatus::observation);
+        reachable.all(|o| o.member_state.data.failed_ddl().is_some_and(|ddl| ddl.seqno == seqno))
+    };
+    match failed_ddl.zip(supervisor) {
+        Some((_, supervisor)) if snapshot.primary_component().is_some_and(may_join) => {
+            MemberFinding::InconsistentAfterFailedDdl { error, obstacle: supervisor.join_refusal.clone() }
         }
+        Some((ddl, _)) if has_removed_all_reachable(ddl.seqno) => MemberFinding::InconsistentLikeAllReachable { error },
         _ => MemberFinding::Inconsistent {
             succeeded_alone: observation.has_write_that_failed_on_peers(),
             unsupervised: supervisor.is_none(),
             table: observation.inconsistent_table(snapshot.peers),
-            ddl_error: ddl_error_of_lost_vote(&observation.monitoring.log_findings),
+            ddl_error: error.or_else(|| ddl_error_of_lost_vote(&observation.monitoring.log_findings)),
         },
     }
+}
+
+/// Returns the error that the DDL statement at `seqno` had on any member. A writer that could not send its vote has no
+/// record of its own error.
+fn ddl_error_on_peers(snapshot: &ClusterSnapshot, seqno: u64) -> Option<u16> {
+    snapshot.peers.iter().filter_map(PeerStatus::observation).find_map(|peer| {
+        let own_failure = peer.member_state.data.failed_ddl().filter(|ddl| ddl.seqno == seqno);
+        own_failure.and_then(|ddl| ddl.error).or_else(|| ddl_error_voted_at(&peer.monitoring.log_findings, seqno))
+    })
 }
 
 fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {

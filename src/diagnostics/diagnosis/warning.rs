@@ -517,7 +517,7 @@ fn write_quarantine_warning(
         |paths: &[String], reason: &str| (!paths.is_empty()).then(|| format!("{reason}: {}", paths.join(" ")));
     let ddl_error = quarantined.iter().rev().find_map(|path| path.rsplit_once(DDL_ERROR_INFIX)?.1.parse().ok());
     let cause = ddl_error.map_or("the cluster may lack some of its commits".into(), |error| {
-        format!("DDL that took effect on the other members failed on it with {}", describe_ddl_error(error))
+        format!("DDL that may have taken effect on the other members failed on it with {}", describe_ddl_error(error))
     });
     let reasons = [describe(abandoned, "abandoned by an operator"), describe(quarantined, &cause)];
     write!(

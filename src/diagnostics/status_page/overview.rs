@@ -466,7 +466,12 @@ fn member_row(peer: &PeerStatus, member: &MemberDiagnosis, diagnosis: &Diagnosis
 /// Returns Galera's name for the member's state, or a lower-case word if Galera reports none.
 fn state_label(observation: &Observation, member: &MemberDiagnosis) -> &'static str {
     match (&member.finding, &observation.wsrep, &observation.process) {
-        (MemberFinding::Inconsistent { .. } | MemberFinding::InconsistentAfterFailedDdl { .. }, ..) => "Inconsistent",
+        (
+            MemberFinding::Inconsistent { .. }
+            | MemberFinding::InconsistentAfterFailedDdl { .. }
+            | MemberFinding::InconsistentLikeAllReachable { .. },
+            ..,
+        ) => "Inconsistent",
         (MemberFinding::Leaving, ..) => "stopping",
         (MemberFinding::Disconnected, ..) => "Disconnected",
         (_, Some(wsrep), _) if !wsrep.wsrep_on => "wsrep_on=OFF",

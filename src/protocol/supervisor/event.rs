@@ -7,7 +7,7 @@ use std::time::Duration;
 use galera::grastate::Grastate;
 use galera::gvwstate::{SavedView, ViewId};
 use galera::log_markers::{ddl_error_of_lost_vote, log_markers_of_last_run};
-use galera::lost_vote::find_failed_ddl;
+use galera::lost_vote::{find_failed_ddl, last_applier_statement_error};
 use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepStatus;
@@ -126,7 +126,13 @@ impl LocalSnapshot {
     pub(super) fn inconsistency(&self) -> Option<Inconsistency> {
         let position = self.wsrep_status_file.as_ref().and_then(|file| find_failed_ddl(file, &self.disk.failed_seqnos));
         let failed_ddl = position.map(|position| {
-            let error = ddl_error_of_lost_vote(&log_markers_of_last_run(&self.error_log));
+            let was_applied = self.disk.failed_seqnos.contains(&position.seqno());
+            let applier_error = self.wsrep_status_file.as_deref().and_then(last_applier_statement_error);
+            let error = ddl_error_of_lost_vote(&log_markers_of_last_run(&self.error_log)).or(if was_applied {
+                applier_error
+            } else {
+                None
+            });
             Inconsistency::FailedDdl(FailedDdl { seqno: position.seqno(), error })
         });
         (!self.lost_vote_within_sst).then(|| failed_ddl.unwrap_or(Inconsistency::Other))

@@ -462,6 +462,15 @@ fn hanging_logins_are_reported_in_seconds() {
 
 #[test]
 fn rejoin_after_failed_ddl_is_promised_only_with_a_cluster_to_join() {
+    use protocol::fixtures::removed_over_ddl;
+    let failed_with_1062 = |o: &mut Observation| {
+        o.member_state.data.inconsistency =
+            Some(protocol::state::Inconsistency::FailedDdl(protocol::state::FailedDdl { seqno: 9, error: Some(1062) }))
+    };
+    let voted = |o: &mut Observation| {
+        let line = "[Note] WSREP: Member 0(a) initiates vote on 28-9e:9,b05e72fa:  Error_code: 1062;";
+        o.monitoring.log_findings = galera::log_markers::log_markers_of_last_run(line);
+    };
     assert_third_member_findings([
         (
             two_primaries_and(reachable(after_failed_ddl(None))),
@@ -470,8 +479,27 @@ fn rejoin_after_failed_ddl_is_promised_only_with_a_cluster_to_join() {
         ),
         (
             two_down_and(after_failed_ddl(None)),
-            MemberFinding::Inconsistent { succeeded_alone: false, unsupervised: false, table: None, ddl_error: None },
+            MemberFinding::Inconsistent {
+                succeeded_alone: false,
+                unsupervised: false,
+                table: None,
+                ddl_error: Some(1969),
+            },
             "the others are down",
+        ),
+        (
+            all_reachable([
+                removed_over_ddl(0, 9, 9).with(failed_with_1062),
+                removed_over_ddl(1, 9, 9),
+                removed_over_ddl(2, 9, 12),
+            ]),
+            MemberFinding::InconsistentLikeAllReachable { error: Some(1062) },
+            "the statement has removed all, and only an applier knows its error",
+        ),
+        (
+            all_reachable([primary_of_two(0).with(voted), primary_of_two(1), removed_over_ddl(2, 9, 9)]),
+            MemberFinding::InconsistentAfterFailedDdl { error: Some(1062), obstacle: None },
+            "a writer that could not send its vote",
         ),
     ]);
 }

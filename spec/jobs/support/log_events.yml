@@ -77,7 +77,7 @@ All programs:
 "Supervisor: data and disk space":
   binlog.kept: The binlogs exceed `binlog.max_disk_percent`, but are kept because they are not archived yet.
   binlog.purge_failed: Old binlogs could not be deleted.
-  binlog.purged: The oldest binlogs were deleted to stay within `binlog.max_disk_percent`.
+  binlog.purged: The oldest binlogs were deleted to stay within `binlog.max_disk_percent`, or because the disk was about to fill.
   binlog.purged_unarchived: Unarchived binlogs were deleted because the disk was about to fill. You cannot restore to a point in time between the deleted binlogs and the next full backup.
   data.abandoned: An operator told this member to abandon its data and rejoin.
   data.delete_failed: An abandoned data directory could not be deleted.

@@ -36,8 +36,8 @@ impl SqlArgs {
             // Statements can contain passwords.
             .env("MYSQL_HISTFILE", "/dev/null")
             .args(["--no-defaults", "--default-character-set=utf8mb4"])
-            // A global `wsrep_sync_wait` would block the queries that show why a member is stalled. DDL that exceeds a
-            // global `max_statement_time` would remove the member.
+            // A global `wsrep_sync_wait` would block the queries that show why a member is stalled. A global
+            // `max_statement_time` would end an import.
             .arg("--init-command=SET SESSION wsrep_sync_wait = 0, max_statement_time = 0")
             .arg(format!("--socket={}", server.socket.display()))
             .arg(format!("--user={}", server.admin_user))

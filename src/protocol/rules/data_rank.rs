@@ -34,7 +34,7 @@ pub fn rank_in_status(status: &ConsistencyStatus, member: &str) -> DataRank {
     let rank_for = |difference: &Difference| match difference.reference.as_deref() {
         Some(reference) if difference.has_other_columns(member, reference) => DataRank::OtherColumns,
         Some(reference) if difference.separates(member, reference) => DataRank::Differs,
-        _ if difference.is_outside_majority(member) => DataRank::Differs,
+        _ if difference.has_rows_outside_majority(member) => DataRank::Differs,
         _ => DataRank::Agrees,
     };
     match status.admin_account_missing {

@@ -13,8 +13,8 @@ const MIN_RESERVE_BYTES: u64 = 32 << 20;
 
 /// Free space below which the next large write fails or blocks.
 ///
-/// A write set spills its keys and its rows to separate files. If the one for the rows does not fit, MariaDB commits
-/// the transaction but replicates only a part of it (`wsrep_write_cache_inc`).
+/// A write set spills its keys and its rows to separate files. If the one for the rows does not fit, the commit
+/// fails. Without `02-incomplete-write-set.patch`, MariaDB commits the transaction but replicates only a part of it.
 pub const MIN_FREE_BYTES: u64 = 2 * SPILL_FILE_BYTES + MIN_RESERVE_BYTES;
 
 /// Returns the size of the reserve for a file system of `total_bytes`.

@@ -81,7 +81,10 @@ mod tests {
                 "a joiner",
             ),
             (
-                changed(|o| o.member_state.origin.unrecorded_bootstrap_view = saved_view(2, 1, &[2]).content().map(|view| view.id())),
+                changed(|o| {
+                    o.member_state.origin.unrecorded_bootstrap_view =
+                        saved_view(2, 1, &[2]).content().map(|view| view.id())
+                }),
                 false,
                 "a manual bootstrap",
             ),

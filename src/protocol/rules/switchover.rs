@@ -48,8 +48,8 @@ pub struct OtherColumns {
 }
 
 impl OtherColumns {
-    pub const REMEDY: &str = "Run the `galera-ctl repair` that `galera-ctl status` shows, and try again. To use that \
-                              member's columns instead, name it in `galera-ctl switchover MEMBER`";
+    pub const REMEDY: &str = "Stop the writes to that table, decide which side is correct, and use `galera-ctl repair` \
+                              on the other: see `galera-ctl runbook MembersDiffer`. Then try again";
 
     /// Returns such a table of `successor`, if it or the `writer` knows of one.
     pub fn find(successor: &Observation, writer: &Observation) -> Option<OtherColumns> {
@@ -167,10 +167,10 @@ pub fn check_switchover_target<'a>(name: &str, peers: &'a [PeerStatus]) -> Resul
 }
 
 fn rank_without_definitions(observation: &Observation) -> DataRank {
-    let is_outside_majority = |difference: &Difference| difference.is_outside_majority(&observation.member.name);
+    let has_other_rows = |difference: &Difference| difference.has_rows_outside_majority(&observation.member.name);
     match data_rank(observation) {
         DataRank::AccountsLost => DataRank::AccountsLost,
-        _ if observation.consistency.differences.iter().any(is_outside_majority) => DataRank::Differs,
+        _ if observation.consistency.differences.iter().any(has_other_rows) => DataRank::Differs,
         _ => DataRank::Agrees,
     }
 }

@@ -131,7 +131,7 @@ impl Difference {
 
     /// Returns whether this is a difference in rows, for which `member` was compared and is not in a majority. Without a
     /// majority, that applies to all.
-    pub fn is_outside_majority(&self, member: &str) -> bool {
+    pub fn has_rows_outside_majority(&self, member: &str) -> bool {
         let group = group_of(&self.groups, member);
         self.kind == DifferenceKind::Rows && group.is_some() && group != self.majority()
     }

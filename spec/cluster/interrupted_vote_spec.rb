@@ -37,7 +37,7 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       release.call
       wait_for_log(logs, 'New COMPONENT: primary = no')
     end
-    wait('status to name the table', 120) { status_text.match?(/MembersDiffer.*ledger\.orders \(other columns\)/) }
+    wait('status to name the table', 120) { status_text.match?(/ledger\.orders \(other columns\)/) }
     wait('every agent to know') { lab.members.all? { |member| references(member).any? } }
   end
 

@@ -6,9 +6,10 @@ require_relative 'writer_helpers'
 # For specs in which a DDL statement fails on some members only. The lab needs proxies and
 # ClusterSpec::CLIENT_PROPERTIES.
 module OneSidedDdl
-  ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD KEY (price), ALGORITHM=COPY'
+  ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD KEY (price)'
   SHORT_TIMEOUT = 0.1
   # An applier only warns about this block size. Unlike a timeout, it has that effect on the shipped servers too.
+  # With ALGORITHM=COPY, the statement would fail before it waits for a table lock.
   FAILS_ON_WRITER = ['SET innodb_strict_mode = ON', "#{ADD_DISCOUNT}, KEY_BLOCK_SIZE = 3"].freeze
 
   def self.included(group)

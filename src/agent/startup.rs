@@ -68,7 +68,12 @@ pub(crate) fn start_threads(
     // Without proxies, the role says nothing about where clients write.
     let status = member_config.single_writer.then(|| writer.status.clone());
     let holder = move || status.as_ref()?.borrow().as_ref()?.holder.clone();
-    let definitions = DefinitionMonitor::spawn(member_config.clone(), Arc::clone(&consistency), holder)?;
+    let definitions = DefinitionMonitor::spawn(
+        member_config.clone(),
+        Arc::clone(&consistency),
+        holder,
+        Arc::clone(&writer.cut_offs),
+    )?;
     let agent = Arc::new(AgentState {
         causal_reader: CausalReader::spawn(&member_config)?,
         member_config,

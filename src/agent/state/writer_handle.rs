@@ -1,7 +1,8 @@
 //! The rest of the agent's view of the writer thread.
 
+use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use protocol::rules::writer::handover::HandoverTracker;
@@ -16,6 +17,8 @@ pub(crate) struct WriterHandle {
     /// `None` before the first poll, and in a deployment that elects no writer.
     pub(crate) status: watch::Receiver<Option<WriterStatus>>,
     pub(crate) requests: WriterRequests,
+    /// How often the server had to close because it was outside the primary component.
+    pub(crate) cut_offs: Arc<AtomicU64>,
     wake: SyncSender<()>,
     /// Shared, so that a handover becomes overdue even while the thread waits for the server.
     handover: Mutex<HandoverTracker>,
@@ -29,6 +32,7 @@ impl WriterHandle {
         let handle = WriterHandle {
             status,
             requests: WriterRequests::default(),
+            cut_offs: Arc::default(),
             wake,
             handover: Mutex::default(),
             origin: Instant::now(),

@@ -221,7 +221,12 @@ impl WriterElection {
                 }
                 reason.to_string()
             }
-            WriterAction::Close => self.explain_closing(&facts).to_owned(),
+            WriterAction::Close => {
+                if view.is_none() {
+                    agent.writer.cut_offs.fetch_add(1, Ordering::Relaxed);
+                }
+                self.explain_closing(&facts).to_owned()
+            }
             WriterAction::Claim { .. } => String::new(),
         };
         let result =

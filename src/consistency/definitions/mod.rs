@@ -6,6 +6,7 @@ mod rules;
 mod scan;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -20,7 +21,7 @@ use protocol::compatibility::RELEASE;
 use protocol::types::cluster_topology::Member;
 use serde::{Deserialize, Serialize};
 
-use self::reference::{LastWriters, RecentWriters, WriterSighting};
+use self::reference::{LastWriters, RecentWriters, ServerRun, WriterSighting};
 use self::rules::{Objects, ObjectsByMember};
 use self::scan::Scanner;
 use crate::altered_tables::TableDigests;
@@ -53,8 +54,7 @@ pub struct DefinitionsResponse {
     member: String,
     /// Release, server version, state UUID and view number. Members are compared only if these are equal.
     comparison_context: String,
-    /// The `wsrep_gcomm_uuid` of the member's server.
-    server: String,
+    server: ServerRun,
     /// See [`ConsistencyRecord::data_ids`](protocol::types::consistency::ConsistencyRecord::data_ids).
     data_id: Option<u64>,
     /// For an agent that has just started, and so remembers no writers.
@@ -71,18 +71,21 @@ pub struct DefinitionMonitor {
     last_scan: Mutex<Option<Arc<DefinitionsResponse>>>,
     last_writers: Mutex<LastWriters>,
     store: Arc<ConsistencyStore>,
+    /// See [`ServerRun::cut_offs`].
+    cut_offs: Arc<AtomicU64>,
 }
 
 impl DefinitionMonitor {
     /// Starts the thread that keeps the definition differences in `store` up to date. `writer` returns the member that
-    /// holds the role.
+    /// holds the role, and `cut_offs` counts how often this member has lost it together with quorum.
     pub fn spawn(
         config: MemberConfig,
         store: Arc<ConsistencyStore>,
         writer: impl Fn() -> Option<String> + Send + 'static,
+        cut_offs: Arc<AtomicU64>,
     ) -> Result<Arc<DefinitionMonitor>> {
         let (scanner, last_scan, last_writers) = Default::default();
-        let monitor = Arc::new(DefinitionMonitor { config, scanner, last_scan, last_writers, store });
+        let monitor = Arc::new(DefinitionMonitor { config, scanner, last_scan, last_writers, store, cut_offs });
         let shared = Arc::clone(&monitor);
         std::thread::Builder::new().name("definitions".into()).spawn(move || {
             let mut last_error = None;
@@ -167,7 +170,10 @@ impl DefinitionMonitor {
         Ok(DefinitionsResponse {
             member: self.config.instance.clone(),
             comparison_context,
-            server: server.into_iter().map(|(_, uuid)| uuid).collect(),
+            server: ServerRun {
+                uuid: server.into_iter().map(|(_, uuid)| uuid).collect(),
+                cut_offs: self.cut_offs.load(Ordering::Relaxed),
+            },
             data_id: self
                 .store
                 .record()
@@ -214,11 +220,11 @@ impl DefinitionMonitor {
         for (member, sighting) in responses.iter().flat_map(|response| response.last_writers.clone()) {
             self.last_writers().entry(member).or_insert(sighting);
         }
-        let servers: BTreeMap<String, String> =
+        let servers: BTreeMap<String, ServerRun> =
             responses.iter().chain([&*own]).map(|it| (it.member.clone(), it.server.clone())).collect();
         let known = store.record().differences;
         if known.is_empty() && responses.iter().all(|response| response.total == own.total) {
-            self.remember_writer(earlier_writer, &servers, &own.comparison_context);
+            self.remember_writer(earlier_writer, &servers);
             return Ok(());
         }
         peers.retain(|peer| servers.contains_key(&peer.name));
@@ -228,7 +234,7 @@ impl DefinitionMonitor {
         store.update(|record| rules::forget_dropped_tables(&mut record.differences, &cached, scanned_at))?;
         let suspects = select_batch(rules::find_suspects(&known, &cached), cycle);
         if suspects.is_empty() {
-            self.remember_writer(earlier_writer, &servers, &own.comparison_context);
+            self.remember_writer(earlier_writer, &servers);
             return Ok(());
         }
         let request = DefinitionsRequest::Reread(suspects.clone());
@@ -241,15 +247,15 @@ impl DefinitionMonitor {
             Ok(responses.into_iter().map(|it| (it.member, it.objects.unwrap_or_default())).collect())
         };
         let rounds = [reread()?, reread()?, reread()?];
-        let writers = RecentWriters::new(writer(), &self.last_writers(), &servers, &own.comparison_context);
+        let writers = RecentWriters::new(writer(), &self.last_writers(), &servers);
         store.update(|record| rules::apply_rounds(&mut record.differences, &suspects, &rounds, &writers, clock::now()))
     }
 
     /// Records the `writer` of a comparison that has found nothing new among the members in `servers`.
-    fn remember_writer(&self, writer: Option<String>, servers: &BTreeMap<String, String>, view: &str) {
+    fn remember_writer(&self, writer: Option<String>, servers: &BTreeMap<String, ServerRun>) {
         let Some(member) = writer else { return };
         let server = servers.get(&member).cloned().unwrap_or_default();
-        let sighting = WriterSighting { member, server, view: view.to_owned() };
+        let sighting = WriterSighting { member, server };
         self.last_writers().extend(servers.keys().map(|compared| (compared.clone(), sighting.clone())));
     }
 

@@ -9,14 +9,20 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// A member's server during a comparison.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerRun {
+    /// Its `wsrep_gcomm_uuid`, which changes at a restart.
+    pub uuid: String,
+    /// How often its agent has closed it as the writer because it was outside the primary component.
+    pub cut_offs: u64,
+}
+
 /// The writer during a comparison.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriterSighting {
     pub member: String,
-    /// The `wsrep_gcomm_uuid` of its server, which changes at a restart.
-    pub server: String,
-    /// A value that changes with each Galera view.
-    pub view: String,
+    pub server: ServerRun,
 }
 
 /// For each member, the writer during its last comparison that found nothing new.
@@ -32,15 +38,11 @@ pub struct RecentWriters {
 }
 
 impl RecentWriters {
-    /// `servers` has the `wsrep_gcomm_uuid` of each member in the current `view`.
-    pub fn new(
-        current: Option<String>,
-        last: &LastWriters,
-        servers: &BTreeMap<String, String>,
-        view: &str,
-    ) -> RecentWriters {
+    /// `servers` has each member that is being compared.
+    pub fn new(current: Option<String>, last: &LastWriters, servers: &BTreeMap<String, ServerRun>) -> RecentWriters {
         let serving = |sighting: &WriterSighting| {
-            let was_cut_off = servers.get(&sighting.member) == Some(&sighting.server) && sighting.view != view;
+            let (then, now) = (&sighting.server, servers.get(&sighting.member));
+            let was_cut_off = now.is_some_and(|now| now.uuid == then.uuid && now.cut_offs > then.cut_offs);
             if was_cut_off { current.clone() } else { Some(sighting.member.clone()) }
         };
         let earlier = last.iter().filter_map(|(member, sighting)| Some((member.clone(), serving(sighting)?))).collect();
@@ -72,26 +74,26 @@ mod tests {
     #[test]
     fn reference_is_the_writer_unless_one_that_differs_may_have_served() {
         let groups = [vec!["b".to_owned(), "c".to_owned()], vec!["a".to_owned()]];
-        let servers = ["a", "b", "c"].map(|name| (name.to_owned(), "running".to_owned())).into();
+        let servers =
+            ["a", "b", "c"].map(|name| (name.to_owned(), ServerRun { uuid: "running".into(), cut_offs: 1 })).into();
         let rows = [
-            (Some(("a", "running", "now")), Some("a"), true, "the role has not moved"),
-            (Some(("a", "restarted", "earlier")), Some("a"), true, "the writer has restarted and claimed again"),
-            (Some(("a", "running", "earlier")), Some("b"), true, "the old writer was cut off"),
-            (Some(("c", "running", "now")), Some("b"), true, "a switchover between members that agree"),
-            (Some(("a", "running", "now")), Some("b"), false, "a switchover between members that differ"),
-            (Some(("a", "restarted", "earlier")), Some("b"), false, "the old writer has crashed"),
-            (Some(("d", "running", "earlier")), Some("b"), false, "the old writer is not compared"),
-            (Some(("a", "running", "now")), None, false, "there is no writer"),
+            (Some(("a", "running", 1)), Some("a"), true, "the role has not moved"),
+            (Some(("a", "restarted", 0)), Some("a"), true, "the writer has restarted and claimed again"),
+            (Some(("a", "running", 0)), Some("b"), true, "the old writer was cut off"),
+            (Some(("c", "running", 1)), Some("b"), true, "a switchover between members that agree"),
+            (Some(("a", "running", 1)), Some("b"), false, "a switchover between members that differ"),
+            (Some(("a", "restarted", 0)), Some("b"), false, "the old writer has crashed"),
+            (Some(("d", "running", 0)), Some("b"), false, "the old writer is not compared"),
+            (Some(("a", "running", 1)), None, false, "there is no writer"),
             (None, Some("a"), false, "the first comparison"),
         ];
         check_all_rows(rows, |(sighting, current, is_known, case)| {
-            let sighting = sighting.map(|(member, server, view)| WriterSighting {
+            let sighting = sighting.map(|(member, uuid, cut_offs)| WriterSighting {
                 member: member.into(),
-                server: server.into(),
-                view: view.into(),
+                server: ServerRun { uuid: uuid.into(), cut_offs },
             });
             let last = sighting.into_iter().map(|sighting| ("a".to_owned(), sighting)).collect();
-            let writers = RecentWriters::new(current.map(str::to_owned), &last, &servers, "now");
+            let writers = RecentWriters::new(current.map(str::to_owned), &last, &servers);
             assert_eq!(writers.find_reference(&groups).as_deref(), if is_known { current } else { None }, "{case}");
         });
     }

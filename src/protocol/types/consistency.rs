@@ -38,7 +38,12 @@ impl ConsistencyRecord {
             return self.data_ids.push((member.to_owned(), id));
         };
         if std::mem::replace(known, id) != id {
-            self.differences.retain_mut(|difference| difference.retain_members(|name| name != member));
+            self.differences.retain_mut(|difference| {
+                // The new data is the majority's again. Without this member, the rest would have no majority.
+                let has_majority_rows =
+                    difference.kind == DifferenceKind::Rows && !difference.has_rows_outside_majority(member);
+                has_majority_rows || difference.retain_members(|name| name != member)
+            });
         }
     }
 
@@ -188,6 +193,16 @@ mod tests {
         assert_eq!(record.differences, [column_difference(&[&[1, 2], &[0]], Some(0))]);
         record.record_data_id("mysql/1", 2);
         assert_eq!(record.differences, [column_difference(&[&[0], &[2]], Some(0))]);
+        record.record_data_id("mysql/2", 2);
+        assert_eq!(record.differences, []);
+    }
+
+    #[test]
+    fn difference_in_rows_ends_only_when_the_minority_is_replaced() {
+        let rows = Difference { kind: DifferenceKind::Rows, ..column_difference(&[&[0, 1], &[2]], None) };
+        let mut record = record_with(rows.clone());
+        record.record_data_id("mysql/1", 2);
+        assert_eq!(record.differences, [rows]);
         record.record_data_id("mysql/2", 2);
         assert_eq!(record.differences, []);
     }

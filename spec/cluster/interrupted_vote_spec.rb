@@ -124,6 +124,18 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       repair_all(from: writer)
     end
 
+    it 'moves the role from a writer that no proxy reaches, although the others differ from it' do
+      rows(writer, 'CREATE SQL SECURITY INVOKER VIEW ledger.one AS SELECT 1; ALTER VIEW ledger.one AS SELECT 2')
+      wait('every agent to know') { lab.members.all? { |member| references(member) == [writer] } }
+      proxies.each { |proxy| lab.cut_link(proxy, writer) }
+      wait('a write through a proxy', 60) { standbys.include?(served_by('proxy/0')) && !error_of(insert) }
+      expect(stored_order).to eq([%w[999 2]])
+    ensure
+      lab.heal
+      rows(current_writer, 'DROP VIEW IF EXISTS ledger.one')
+      wait_no_differences
+    end
+
     it 'passes over an old writer that was cut off, unless a switchover names it' do
       miss_vote(links_of(writer), isolated: [writer])
       successor = current_writer

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use protocol::rules::data_rank::{DataRank, data_rank};
+use protocol::rules::data_rank::{DataRank, outranks};
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
 use protocol::types::observation::Observation;
 
@@ -111,11 +111,9 @@ impl BetterPeerMonitor {
     }
 }
 
-/// Returns whether a peer with a better rank than `own_rank` accepts new clients. A draining peer does not count.
+/// Returns whether a peer with a better rank than `own_rank` can serve the clients.
 fn poll_for_better_peer(config: &MemberConfig, policy: HealthPolicy, own_rank: DataRank) -> bool {
     let (client, Ok((_, others))) = (AgentClient::from_config(config), config.self_and_peers()) else { return false };
-    client.poll_cached_observations(&others).iter().any(|peer| {
-        peer.observation()
-            .is_some_and(|o| data_rank(o) < own_rank && is_healthy_and_unimpaired(o, policy) && !o.is_draining())
-    })
+    let peers = client.poll_cached_observations(&others);
+    peers.iter().any(|peer| peer.observation().is_some_and(|o| outranks(o, own_rank, policy)))
 }

@@ -6,8 +6,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::health::{HealthPolicy, is_healthy_and_unimpaired};
 use crate::types::consistency::{ConsistencyStatus, Difference};
 use crate::types::observation::Observation;
+use crate::types::writer::ProxyContact;
 
 /// How a member's data compares with that of the other members. A lower value is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -43,12 +45,20 @@ pub fn rank_in_status(status: &ConsistencyStatus, member: &str) -> DataRank {
     }
 }
 
+/// Returns whether `peer` can serve the clients in place of a member with the worse `rank`, which then refuses them.
+pub fn outranks(peer: &Observation, rank: DataRank, policy: HealthPolicy) -> bool {
+    // Better data is of no use if the clients cannot reach it.
+    let is_unreached = peer.writer.as_ref().is_some_and(|writer| writer.proxy_contact == ProxyContact::LastinglyLost);
+    data_rank(peer) < rank && is_healthy_and_unimpaired(peer, policy) && !peer.is_draining() && !is_unreached
+}
+
 #[cfg(test)]
 mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
     use crate::fixtures::{column_difference, members_with_difference, primary_of_three};
+    use crate::rules::switchover::STRICT_HEALTH_POLICY;
 
     #[test]
     fn definitions_are_ranked_by_their_reference() {
@@ -68,6 +78,17 @@ mod tests {
         ];
         check_all_rows(rows, |(difference, expected, case)| {
             assert_eq!(members_with_difference(2, &difference).each_ref().map(data_rank), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn reference_outranks_the_others_only_while_the_proxies_reach_it() {
+        let [reference, ..] = members_with_difference(0, &column_difference(&[&[1, 2], &[0]], Some(0)));
+        let rows = [(ProxyContact::Lasting, true), (ProxyContact::Lost, true), (ProxyContact::LastinglyLost, false)];
+        check_all_rows(rows, |(contact, expected)| {
+            let peer =
+                reference.clone().with(|o| o.writer.iter_mut().for_each(|writer| writer.proxy_contact = contact));
+            assert_eq!(outranks(&peer, DataRank::Differs, STRICT_HEALTH_POLICY), expected);
         });
     }
 

@@ -168,6 +168,12 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     expect(result).to be_ok, result.to_s
     expect(on_each_member("SELECT CONVERT_TZ('2026-06-01 12:00', 'UTC', 'Europe/Berlin')"))
       .to all(eq([['2026-06-01 14:00:00']]))
+    # The shipped servers send the zone with the statement, so each applier must find it.
+    rows(writer, "SET time_zone = 'Asia/Tokyo'; " \
+                 "CREATE TABLE shop.zoned (id INT PRIMARY KEY, at TIMESTAMP DEFAULT '2026-06-01 09:00')")
+    defaults = on_each_member('SHOW COLUMNS FROM shop.zoned')
+    expect(defaults.uniq.size).to eq(Lab::Packages.compiled.include?('mariadb') ? 1 : 2)
+    rows(writer, 'DROP TABLE shop.zoned')
   end
 
   it 'give a joiner the right tables while tables are renamed during its SST' do

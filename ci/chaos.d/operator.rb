@@ -8,6 +8,7 @@ module Chaos
     FORCING_OPTION = %r{ --new-state-uuid| --during-maintenance| --accept-(?:missing|alive) [\w/-]+}
     FORCED_BOOTSTRAP = %r{galera-ctl bootstrap ([\w/-]+)(#{FORCING_OPTION}*)}
     REJOIN_CODES = %w[AheadOfCluster JoinRefused Inconsistent].freeze
+    REJOINS_AUTOMATICALLY = 'quarantines its data and rejoins by SST'
     # With these codes the cluster can be DOWN, but has a primary component to join.
     BLOCKED_WRITES_CODES = %w[NoWriter WritesStalled].freeze
     # The operator acts after this many consecutive diagnoses, INTERVAL seconds apart, recommend the same command.
@@ -83,7 +84,8 @@ module Chaos
     end
 
     def member_action(diagnosis, commands)
-      member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
+      waits = ->(m) { REJOIN_CODES.include?(m['code']) && !m['message'].include?(REJOINS_AUTOMATICALLY) }
+      member = diagnosis['members'].find(&waits)
       return [:rejoin, member['name']] if member
 
       # The repairs for MembersDiffer are alternatives, between which this operator cannot choose.

@@ -294,6 +294,9 @@ pub fn check_join(
     if let Some(error) = member_state.read_error() {
         return Err(JoinRefused::UnknownPosition(UnknownPositionDetail::MemberStateUnreadable(error).to_string()));
     }
+    // The member's commits were delivered to its whole component, so the others may still have them queued.
+    let may_have_queued =
+        |position: Position| primary.fully_applied_seqno.is_none() && primary.max_seqno < position.seqno();
     let (position, is_exact) = match status {
         PositionStatus::Empty | PositionStatus::Unknown { reason: UnknownPositionReason::DatadirEmptied, .. } => {
             return Ok(JoinAllowed::NoData);
@@ -305,6 +308,11 @@ pub fn check_join(
             match (position_if_ddl_failed_everywhere(status, member_state, &primary.epochs), *upper_bound) {
                 (Some(position), _) => (position, true),
                 (None, Some(position)) if only_lacks_ddl(member_state, position, primary) => (position, false),
+                // The others may be waiting for the same vote. If it removes them too, this member's data must win, so
+                // nobody may be told to abandon it.
+                (None, Some(position)) if member_state.data.failed_ddl().is_some() && may_have_queued(position) => {
+                    return Err(JoinRefused::NotAppliedYet { position, applied_seqno: primary.max_seqno });
+                }
                 (None, _) => return Err(JoinRefused::UnknownPosition(detail.clone())),
             }
         }
@@ -354,8 +362,7 @@ pub fn check_join(
     }
     match primary.fully_applied_seqno {
         Some(applied) if applied < position.seqno() => return ahead(applied),
-        // The member's commits were delivered to its whole component, so the others may still have them queued.
-        None if primary.max_seqno < position.seqno() => {
+        None if may_have_queued(position) => {
             return Err(JoinRefused::NotAppliedYet { position, applied_seqno: primary.max_seqno });
         }
         Some(_) | None => {}
@@ -497,6 +504,14 @@ mod tests {
             let result = check_join(&status, &state, &PrimaryComponent { failed_seqnos, ..primary_component(100) });
             assert_eq!(result.ok(), may_join.then_some(JoinAllowed::UpperBoundInCluster { upper_bound }), "{case}");
         });
+    }
+
+    #[test]
+    fn member_with_failed_ddl_waits_while_the_others_are_stuck_in_its_vote() {
+        let member = crate::fixtures::removed_over_ddl(0, 101, 108);
+        let stuck = PrimaryComponent { failed_seqnos: None, ..primary_component(100) };
+        let verdict = check_join(&member.position_status, &member.member_state, &stuck);
+        assert!(matches!(verdict, Err(JoinRefused::NotAppliedYet { applied_seqno: 100, .. })), "{verdict:?}");
     }
 
     fn state_in_epoch(epoch_id: u128, epoch_specs: &[(u128, u64)]) -> MemberState {

@@ -64,7 +64,8 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
 
   def expect_refused_handover(from)
     expect(ctl(from, 'switchover').text.gsub(/\s+/, ' ')).to match(/ledger\.orders .*other columns.*galera-ctl repair/)
-    expect { lab.restart(from) }.to raise_error(Lab::TaskError, /ledger\.orders .*other columns.*galera-ctl repair/m)
+    expect { lab.recreate(from, drain: true) }
+      .to raise_error(Lab::TaskError, /ledger\.orders .*other columns.*galera-ctl repair/m)
     expect(served_by('proxy/0')).to eq(from)
   end
 
@@ -163,6 +164,7 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       expect(stored_order).to eq([%w[999 2]])
 
       [writer, *standbys].each { |member| lab.stop(member) }
+      expect(log(writer, 'mariadb/drain.log')).to match(/Warning: table ledger\.orders/)
       lab.start
       wait('the members') { lab.members.all? { |member| synced?(member) } }
       repair_all(from: writer)

@@ -45,7 +45,7 @@ impl ClientDrain<'_> {
             return work();
         }
         let (client, operation_id) = (AgentClient::from_config(self.config), random_uuid()?);
-        let successor = self.successor.cloned().or_else(|| self.poll_required_successor(&client));
+        let successor = self.successor.cloned().or_else(|| self.poll_required_successor(&client, &report));
         ClientDrain { successor: successor.as_ref(), ..*self }.wait_for_successor(&report)?;
         let was_writer = is_writer(self.config, self.member);
         let set_draining = |draining| {
@@ -72,9 +72,10 @@ impl ClientDrain<'_> {
     }
 
     /// Whether the work may go on without a suitable successor is the caller's decision.
-    fn poll_required_successor(&self, client: &AgentClient) -> Option<Member> {
+    fn poll_required_successor(&self, client: &AgentClient, report: impl Fn(String)) -> Option<Member> {
         let peers = client.poll_cached_observations(&self.config.cluster.members.iter().collect::<Vec<_>>());
-        find_required_successor(find_observation(&self.member.name, &peers)?, &peers).ok()?.cloned()
+        let successor = find_required_successor(find_observation(&self.member.name, &peers)?, &peers);
+        successor.inspect_err(|obstacle| report(format!("Warning: {obstacle}."))).ok()?.cloned()
     }
 
     /// If the member is the writer, waits until the successor has applied its commits. Fails if the successor gets no

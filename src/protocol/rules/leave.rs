@@ -8,7 +8,7 @@
 //! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards. This
 //!    includes `bosh stop --hard`, which looks the same to the hooks as `bosh recreate`.
 //! 4. **Columns.** The writer is not restarted or deleted if only members with [`OtherColumns`] could take over. A plain
-//!    `bosh stop` is allowed, because the hooks cannot tell whether it stops the whole deployment.
+//!    `bosh stop` or `bosh restart` is allowed, because the hooks cannot tell whether the whole deployment is stopping.
 //!
 //! None applies if the whole deployment is being deleted, or if only one member is configured.
 //!

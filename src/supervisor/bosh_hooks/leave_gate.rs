@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
+use host::agent_api::switchover::fetch_statuses;
 use host::config::MemberConfig;
 use host::observe;
 use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused, check_leave};
@@ -26,7 +27,11 @@ impl<'a> LeaveGate<'a> {
 
     /// Polls all members once, and returns whether this member may leave now.
     pub(super) fn check_may_leave_now(&mut self) -> Result<Result<LeaveAllowed, LeaveRefused>> {
-        let own = observe::observe_local_member(self.config)?;
+        let mut own = observe::observe_local_member(self.config)?;
+        // Only the agent knows whether this member is the writer.
+        if self.config.single_writer {
+            own.writer = fetch_statuses(self.config, &[self.config.self_and_peers()?.0]).pop();
+        }
         let others = AgentClient::poll_peers(self.config, false);
         self.progress.on_poll(others.iter().filter_map(PeerStatus::observation).chain([&own]));
         Ok(check_leave(&own, &others, self.intent))

@@ -28,6 +28,9 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
 
   # The statement fails on the writer alone, whose error wins because no other member is left to vote.
   def miss_vote(links, isolated:)
+    # The reference is unknown to an agent that has not compared the members since the last change of the writer.
+    # Comparisons run every five seconds, and one that finds nothing leaves no trace.
+    sleep 12
     logs = server_logs(isolated)
     run_during_fault(OneSidedDdl::FAILS_ON_WRITER, held: [writer], links: links) do |cut, release|
       standbys.each do |member|

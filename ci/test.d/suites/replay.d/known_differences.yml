@@ -26,7 +26,6 @@ child-locks-parent:
     other> UPDATE orders SET total = 0 WHERE id = 1
 
 savepoint-crash:
-  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: crash, last_statement: '\Arollback\s+(work\s+)?to\s', detail: '\Awriter: got signal 11', schema: 'SEQUENCE=1|temporary'}
   cases:
@@ -216,13 +215,16 @@ ddl-on-read-only-server:
     CREATE PROCEDURE nightly() DO 1
     admin> SET GLOBAL read_only = ON
     DROP PROCEDURE nightly
+    admin> SET GLOBAL read_only = OFF
   - |
     admin> SET GLOBAL read_only = ON
     CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DO DO 1
+    admin> SET GLOBAL read_only = OFF
   - |
     CREATE TABLE orders (id INT PRIMARY KEY)
     admin> SET GLOBAL read_only = ON
     ANALYZE TABLE orders
+    admin> SET GLOBAL read_only = OFF
   - |
     SET SESSION TRANSACTION READ ONLY
     SET PASSWORD = PASSWORD('secret')
@@ -518,6 +520,18 @@ ddl-outlasts-timeout:
     INSERT INTO orders SELECT seq FROM seq_1_to_50000
     SET max_statement_time = 0.02
     ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY
+
+checked-bulk-insert:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - kind: [result, rows]
+    statement: '\A(insert|load|replace)'
+    settings: '\A(?=.*unique_checks\s*=\s*(0|off)(?!.*unique_checks))(?=.*foreign_key_checks\s*=\s*(0|off)(?!.*foreign_key_checks))'
+  cases:
+  - |
+    CREATE TABLE imported (id INT PRIMARY KEY)
+    SET unique_checks = 0, foreign_key_checks = 0
+    INSERT IGNORE INTO imported VALUES (1), (2), (2), (3)
 
 other-engines:
   patterns:

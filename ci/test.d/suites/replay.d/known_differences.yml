@@ -527,6 +527,9 @@ checked-bulk-insert:
   - kind: [result, rows]
     statement: '\A(insert|load|replace)'
     settings: '\A(?=.*unique_checks\s*=\s*(0|off)(?!.*unique_checks))(?=.*foreign_key_checks\s*=\s*(0|off)(?!.*foreign_key_checks))'
+  - kind: error
+    detail: '\Aplain: (OK|error 1180 [^\n]*)\nwriter: error 1062|\Aplain: error 1181 [^\n]*\nwriter: OK'
+    settings: '\A(?=.*unique_checks\s*=\s*(0|off)(?!.*unique_checks))(?=.*foreign_key_checks\s*=\s*(0|off)(?!.*foreign_key_checks))'
   cases:
   - |
     CREATE TABLE imported (id INT PRIMARY KEY)

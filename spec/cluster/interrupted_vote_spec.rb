@@ -44,10 +44,11 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
     wait('every agent to know') { lab.members.all? { |member| references(member).any? } }
   end
 
-  # The statement fails on all members, but only after the `held` ones have lost quorum.
+  # The statement fails on all members, but only after the `held` ones have lost quorum. Yields before the fault.
   def interrupt_vote(statement, held:, links:)
     logs = server_logs(held)
     run_during_fault([statement], held: held, links: links) do |cut, release|
+      yield if block_given?
       cut.call
       wait_for_log(logs, 'New COMPONENT: primary = no')
       release.call
@@ -97,6 +98,20 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
         expect(rows(0, "SHOW TABLES FROM ledger LIKE 'orders'").empty?).to eq(statement.start_with?('DROP'))
         expect(ctl(0, 'check-data', limit: 200)).to be_ok
       end
+    end
+
+    it 'recovers if a member has voted before the fault, and waits for those that are removed' do
+      voter = standbys.last
+      logs = server_logs([voter])
+      decisions = Lab::LogTail.new(lab.vm(voter), Lab::LogTail::SUPERVISOR)
+      with_writes do |client|
+        interrupt_vote('ALTER TABLE ledger.orders ADD UNIQUE (price)', held: lab.members - [voter],
+                       links: nodes.combination(2).to_a) { wait_for_log(logs, 'Waiting for more votes') }
+        wait_healthy(limit: 200)
+        client.wait_for_writes
+      end
+      expect(decisions.read).to include('the vote on a failed DDL statement cannot finish')
+      expect_identical_orders
     end
 
     it 'takes back a writer that it has removed alone, with transactions queued behind the statement' do

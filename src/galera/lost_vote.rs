@@ -54,6 +54,21 @@ pub fn find_failed_ddl(status_file: &str, failed_seqnos: &[u64]) -> Option<Posit
     is_ddl.then_some(position)
 }
 
+/// Returns whether the error log ends within a vote that the node `node_name` has cast, and that has no winner yet.
+/// A client can forge these lines, so use the answer only to confirm other evidence.
+pub fn is_waiting_for_votes(error_log: &str, node_name: &str) -> bool {
+    let own_votes = ["initiates", "responds to"].map(|verb| format!("({node_name}) {verb} vote on "));
+    let mut undecided = error_log.lines().rev().take_while(|line| !line.starts_with("Winner: "));
+    undecided.any(|line| own_votes.iter().any(|vote| line.contains(vote)))
+}
+
+/// Returns whether the status file is valid, and shows no vote that has removed the server.
+pub fn has_lost_no_vote(status_file: &str) -> bool {
+    let is_lost_vote =
+        |error: &Message| SUCCEEDED_HERE.iter().chain([&FAILED_HERE]).any(|it| error.msg.starts_with(it));
+    serde_json::from_str::<StatusFile>(status_file).is_ok_and(|file| !file.errors.iter().any(is_lost_vote))
+}
+
 /// Returns the error number of the last statement that failed in an applier. Galera logs none for a vote that it could
 /// not send. The message includes the client's statement, so use the number only for display.
 pub fn last_applier_statement_error(status_file: &str) -> Option<u16> {
@@ -89,6 +104,20 @@ mod tests {
     fn status_file(errors: &[&str]) -> String {
         json!({ "errors": errors.iter().map(|msg| json!({ "timestamp": 1.0, "msg": msg })).collect::<Vec<_>>() })
             .to_string()
+    }
+
+    #[test]
+    fn node_waits_only_between_its_own_vote_and_the_result() {
+        let own = &format!("WSREP: Member 1(mysql-1) initiates vote on {AT},f9b6:  Error_code: 1062;");
+        let answer = &format!("WSREP: Member 1(mysql-1) responds to vote on {AT},0000: Success");
+        let other = &format!("WSREP: Member 0(mysql-0) initiates vote on {AT},f9b6:  Error_code: 1062;");
+        let rows: [(&[&str], _); 4] = [
+            (&[own, "Waiting for more votes."], true),
+            (&[other, answer], true),
+            (&[other], false),
+            (&[own, "Winner: f9b6", other], false),
+        ];
+        check_all_rows(rows, |(lines, waits)| assert_eq!(is_waiting_for_votes(&lines.join("\n"), "mysql-1"), waits));
     }
 
     #[test]

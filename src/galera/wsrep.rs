@@ -106,18 +106,22 @@ impl WsrepStatus {
         let number = |name: &str| text(name).parse::<u64>().ok().filter(|n| *n != u64::MAX);
         let uuid = |name: &str| text(name).parse::<Uuid>().ok().filter(|u| !u.is_nil());
         let comment = text("wsrep_local_state_comment");
-        // Observed on a member that was partitioned soon after an IST: Galera logs `Received NON-PRIMARY`, but SQL
-        // reports Primary, Synced and the old size indefinitely. The weight and index come from the group layer and
-        // stay correct.
-        let is_isolated = text("wsrep_cluster_weight") == "0" && number("wsrep_local_index").is_none();
+        // The server learns of a new view from the queue of write sets. While that is blocked, for example by a vote
+        // that can no longer finish, SQL reports Primary, Synced and the old size. The weight comes from the group
+        // layer, and is 0 as soon as quorum is lost.
+        let has_stale_view =
+            text("wsrep_cluster_status").eq_ignore_ascii_case("primary") && text("wsrep_cluster_weight") == "0";
         Some(WsrepStatus {
             cluster_status: match rows.get("wsrep_cluster_status")?.to_ascii_lowercase().as_str() {
-                "primary" if !is_isolated => WsrepClusterStatus::Primary,
+                "primary" if !has_stale_view => WsrepClusterStatus::Primary,
                 "primary" | "non-primary" => WsrepClusterStatus::NonPrimary,
                 _ => WsrepClusterStatus::Disconnected,
             },
             cluster_state_uuid: uuid("wsrep_cluster_state_uuid"),
-            cluster_size: number("wsrep_cluster_size").and_then(|n| u32::try_from(n).ok()).unwrap_or_default(),
+            cluster_size: match number("wsrep_cluster_size") {
+                _ if has_stale_view => 1,
+                size => size.and_then(|n| u32::try_from(n).ok()).unwrap_or_default(),
+            },
             cluster_conf_id: number("wsrep_cluster_conf_id"),
             local_state: match (number("wsrep_local_state"), comment) {
                 (_, "Inconsistent") => WsrepLocalState::Inconsistent,
@@ -134,7 +138,11 @@ impl WsrepStatus {
             connected: text("wsrep_connected") == "ON",
             last_committed: number("wsrep_last_committed"),
             gcomm_uuid: uuid("wsrep_gcomm_uuid"),
-            incoming_addresses: if is_isolated { String::new() } else { text("wsrep_incoming_addresses").to_owned() },
+            incoming_addresses: if has_stale_view {
+                String::new()
+            } else {
+                text("wsrep_incoming_addresses").to_owned()
+            },
             desync_count: number("wsrep_desync_count").and_then(|n| u32::try_from(n).ok()).unwrap_or_default(),
             read_only,
             provider_version: text("wsrep_provider_version").to_owned(),
@@ -158,14 +166,16 @@ impl WsrepStatus {
         })
     }
 
-    /// Records whether `gmcast.isolate` is set, which Galera does not report. A blocked server does not apply its loss
-    /// of quorum, so only the weight shows it.
-    pub fn with_self_isolation(mut self, is_self_isolated: bool) -> WsrepStatus {
-        if is_self_isolated && self.is_primary() && self.cluster_weight == Some(0) {
-            (self.cluster_status, self.cluster_size) = (WsrepClusterStatus::NonPrimary, 1);
-            self.incoming_addresses.clear();
-        }
+    /// Records whether `gmcast.isolate` is set, which Galera does not report.
+    pub fn with_self_isolation(self, is_self_isolated: bool) -> WsrepStatus {
         WsrepStatus { is_self_isolated, ..self }
+    }
+
+    /// Returns whether the server has lost quorum, but has not reached that view in its queue of write sets. Its position
+    /// is not final, and it still answers queries.
+    pub fn is_behind_loss_of_quorum(&self) -> bool {
+        let is_applying = self.ready && self.local_index.is_some();
+        self.cluster_status == WsrepClusterStatus::NonPrimary && is_applying && !self.is_self_isolated
     }
 
     /// Returns whether a member of this primary component has more than one vote (`pc.weight`).
@@ -317,9 +327,12 @@ mod tests {
             ];
             pairs.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect::<BTreeMap<String, String>>()
         };
-        let isolated = WsrepStatus::from_rows(&rows("0", "18446744073709551615"), false).unwrap();
-        assert!(!isolated.is_primary() && !isolated.is_synced() && isolated.incoming_addresses.is_empty());
-        for (weight, index) in [("3", "0"), ("0", "0"), ("3", "18446744073709551615")] {
+        for index in ["0", "18446744073709551615"] {
+            let isolated = WsrepStatus::from_rows(&rows("0", index), false).unwrap();
+            assert!(!isolated.is_primary() && !isolated.is_synced() && isolated.incoming_addresses.is_empty());
+            assert_eq!(isolated.is_behind_loss_of_quorum(), index == "0");
+        }
+        for (weight, index) in [("3", "0"), ("3", "18446744073709551615")] {
             assert!(WsrepStatus::from_rows(&rows(weight, index), false).unwrap().is_synced(), "{weight} {index}");
         }
     }

@@ -342,6 +342,7 @@ impl SimWorld {
             rejected_as_ahead: false,
             clean_shutdown,
             saved_view: node.saved_view.as_ref(),
+            failed_ddl: None,
         };
         let effects = self.transitions(i).on_exit(&exit);
         // A supervisor that is shutting down does not run position recovery.

@@ -9,7 +9,7 @@ use std::fmt;
 use protocol::maintenance::{ClusterMaintenance, copy_peers_with_maintenance_records};
 use protocol::rules::bootstrap::BootstrapProof;
 use protocol::rules::start_decision::{
-    NonPrimaryDecision, PrimaryInNewGroup, StartDecision, decide_start, decide_without_primary,
+    CannotMerge, NonPrimaryDecision, StartDecision, decide_start, decide_without_primary,
 };
 use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
@@ -35,8 +35,8 @@ pub enum DeferredAction {
     Start(StartDecision),
     /// Bootstrap the cluster with this proof.
     Bootstrap(BootstrapProof),
-    /// Stop the non-primary `mariadbd` and re-evaluate, because the listed members formed a newer primary component.
-    Restart(PrimaryInNewGroup),
+    /// Stop the non-primary `mariadbd` and re-evaluate.
+    Restart(CannotMerge),
 }
 
 impl fmt::Display for DeferredAction {

@@ -63,7 +63,14 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     if *mode == StartMode::Bootstrap {
         command.arg("--wsrep-new-cluster");
     }
-    command.arg(format!("{}{}", start_marks::SUPERVISED_ARGUMENT, wsrep_status_path(config).display()));
+    let status_file = wsrep_status_path(config);
+    // A server that is stopped before it rewrites the file must not inherit the errors of the last one.
+    if let Err(e) = std::fs::remove_file(&status_file)
+        && e.kind() != std::io::ErrorKind::NotFound
+    {
+        return Err(e).with_context(|| format!("could not remove {}", status_file.display()));
+    }
+    command.arg(format!("{}{}", start_marks::SUPERVISED_ARGUMENT, status_file.display()));
     // A full log disk must not prevent a start. A missing line proves nothing.
     if let Err(e) = start_marks::mark_supervised_start(config) {
         log::warn("error_log.mark_failed", &[("reason", &format!("{e:#}"))]);

@@ -5,6 +5,9 @@
 //! differs only as after a crash: the writer has also committed the transactions that had queued behind the statement.
 //! The recovered positions are therefore as good as known ones, and the highest wins.
 //!
+//! A member that has voted before the fault is not removed: it waits for the other votes, even during a shutdown. Once
+//! a peer has left, the supervisor kills it. Its statement was never acknowledged, so it counts as failed there too.
+//!
 //! The bootstrap clears the chosen member's record of the statement. The new epoch keeps its seqno instead, so that the
 //! others can still join by IST.
 
@@ -12,7 +15,7 @@ use galera::position::Position;
 
 use crate::state::{MemberState, StateIntegrity};
 use crate::types::epoch::EpochHistory;
-use crate::types::observation::Observation;
+use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
 /// Returns the seqno of the DDL statement over which Galera removed a stopped member, and the member's position. Returns
@@ -39,6 +42,30 @@ pub fn find_ddl_that_failed_everywhere(members: &[&Observation]) -> Option<u64> 
     };
     let first @ (_, _, seqno) = failure_of(members.first()?)?;
     members.iter().all(|member| failure_of(member) == Some(first)).then_some(seqno)
+}
+
+/// A vote that a server without quorum may wait for forever. That server has no final position until it stops.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AbandonedVote {
+    /// A member that Galera has removed as inconsistent.
+    pub peer: String,
+    /// Seqno of the server's unfinished write set, if that is a DDL statement which has failed on a peer.
+    pub failed_ddl_seqno: Option<u64>,
+}
+
+/// Returns the vote that may keep the running server of `own` from applying its loss of quorum.
+///
+/// Returns `None` while a peer is unreachable: no bootstrap could follow, and that peer may still restore quorum.
+pub fn find_abandoned_vote(own: &Observation, others: &[PeerStatus]) -> Option<AbandonedVote> {
+    let wsrep = own.wsrep.as_ref().filter(|wsrep| wsrep.is_behind_loss_of_quorum())?;
+    let seqno = wsrep.position()?.seqno().checked_add(1)?;
+    let mut removed: Vec<&Observation> = others.iter().map(PeerStatus::observation).collect::<Option<_>>()?;
+    removed.retain(|peer| {
+        peer.member_state.data.is_inconsistent() && peer.member_state.data.epoch_id == own.member_state.data.epoch_id
+    });
+    let has_failed = |peer: &&Observation| peer.member_state.data.failed_ddl().is_some_and(|ddl| ddl.seqno == seqno);
+    let failed_ddl_seqno = removed.iter().any(has_failed).then_some(seqno);
+    Some(AbandonedVote { peer: removed.first()?.member.name.clone(), failed_ddl_seqno })
 }
 
 /// Returns the position of a member that was removed over a statement, if the next epoch in `cluster` records that the

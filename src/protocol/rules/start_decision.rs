@@ -39,6 +39,7 @@ use galera::release_series::ReleaseSeries;
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
 use super::donor_selection::{BlockedDonors, DonorSelection, select_donors, series_required_by_donors};
+use super::failed_ddl::{AbandonedVote, find_abandoned_vote};
 use super::full_disks::find_donors_blocked_by_full_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
@@ -395,8 +396,11 @@ fn decide_start_ignoring_maintenance(
     match decide_without_primary(cluster, auto_recovery, me, own, others) {
         NonPrimaryDecision::Bootstrap(proof) => StartDecision::Coordinate(proof),
         // A restart applies only to a running server, and this member is stopped.
-        NonPrimaryDecision::Restart(PrimaryInNewGroup(members)) => {
+        NonPrimaryDecision::Restart(CannotMerge::PrimaryInNewGroup(members)) => {
             StartDecision::Wait(WaitReason::AwaitingMerge(members))
+        }
+        NonPrimaryDecision::Restart(CannotMerge::PeerLeftVote(AbandonedVote { peer, .. })) => {
+            StartDecision::Wait(WaitReason::AwaitingMerge(vec![peer]))
         }
         NonPrimaryDecision::Wait(WaitReason::NoPrimary(no_primary)) => {
             let already_reported =
@@ -422,19 +426,31 @@ fn decide_start_ignoring_maintenance(
 pub enum NonPrimaryDecision {
     /// Coordinate a bootstrap, because the proof names this member.
     Bootstrap(BootstrapProof),
-    /// Stop the non-primary `mariadbd` and decide again. The other members formed a primary component under a new group
-    /// name, which Galera will not let this process join.
-    Restart(PrimaryInNewGroup),
+    /// Stop the non-primary `mariadbd` and decide again.
+    Restart(CannotMerge),
     Wait(WaitReason),
 }
 
-/// Names of the members that formed a primary component under a new group name, without this member.
+/// The reason why a running `mariadbd` will never be in a primary component again.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PrimaryInNewGroup(pub Vec<String>);
+pub enum CannotMerge {
+    /// These members formed a primary component under a new group name, which Galera will not let this process join.
+    PrimaryInNewGroup(Vec<String>),
+    /// The supervisor acts on this only if the server has voted, and is not still running the statement.
+    PeerLeftVote(AbandonedVote),
+}
 
-impl fmt::Display for PrimaryInNewGroup {
+impl fmt::Display for CannotMerge {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} formed a primary component without this member, under a new group name", format_names(&self.0))
+        match self {
+            CannotMerge::PrimaryInNewGroup(members) => {
+                let members = format_names(members);
+                write!(f, "{members} formed a primary component without this member, under a new group name")
+            }
+            CannotMerge::PeerLeftVote(AbandonedVote { peer, .. }) => {
+                write!(f, "the vote on a failed DDL statement cannot finish, because {peer} has left it")
+            }
+        }
     }
 }
 
@@ -491,7 +507,10 @@ fn decide_without_primary_ignoring_maintenance(
             None if proof.member() == me.name => return NonPrimaryDecision::Bootstrap(proof),
             None => NoPrimaryReason::PeerBootstraps(proof),
         },
-        BootstrapPlan::Wait(wait_reason) => NoPrimaryReason::Transient(wait_reason),
+        BootstrapPlan::Wait(wait_reason) => match find_abandoned_vote(own, others) {
+            Some(vote) => return NonPrimaryDecision::Restart(CannotMerge::PeerLeftVote(vote)),
+            None => NoPrimaryReason::Transient(wait_reason),
+        },
         BootstrapPlan::Refuse(refusal) => NoPrimaryReason::NoProof(refusal, peer_positions(others)),
         // A member that was removed for a stall stays out until its agent ends the isolation.
         BootstrapPlan::PrimaryExists { primary, .. }
@@ -499,7 +518,7 @@ fn decide_without_primary_ignoring_maintenance(
                 && !own.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_self_isolated)
                 && primary.epochs.group_name() != own.member_state.epoch_history.group_name() =>
         {
-            return NonPrimaryDecision::Restart(PrimaryInNewGroup(primary.members));
+            return NonPrimaryDecision::Restart(CannotMerge::PrimaryInNewGroup(primary.members));
         }
         // Only a running member gets here: for a stopped one, `decide_start` has already handled a primary component.
         BootstrapPlan::Healthy(primary) | BootstrapPlan::PrimaryExists { primary, .. } => {

@@ -69,7 +69,7 @@ impl fmt::Display for BootstrapWaitReason {
     }
 }
 
-/// A time-limited activity of a member that postpones the bootstrap decision. The first field is the member's name.
+/// An activity of a member that postpones the bootstrap decision. The first field is the member's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BusyMemberActivity {
     /// Position recovery failed on the member and is about to be retried.
@@ -80,6 +80,8 @@ pub enum BusyMemberActivity {
     Unresponsive(String),
     /// The member has just lost quorum, and Galera may still merge it automatically.
     RecentlyLostQuorum(String),
+    /// The member has lost quorum, but is still applying earlier write sets. A stop could interrupt DDL, or lose them.
+    StillApplying(String),
 }
 
 impl fmt::Display for BusyMemberActivity {
@@ -92,6 +94,10 @@ impl fmt::Display for BusyMemberActivity {
             BusyMemberActivity::Unresponsive(name) => {
                 write!(f, "mariadbd on {name} was serving but does not respond to SQL: it may be primary")
             }
+            BusyMemberActivity::StillApplying(name) => write!(
+                f,
+                "{name} has lost its quorum, but is still applying earlier writes, or waits for a lock or a vote"
+            ),
             BusyMemberActivity::RecentlyLostQuorum(name) => {
                 write!(f, "{name} has just lost its quorum, and Galera may merge automatically")
             }
@@ -168,6 +174,11 @@ fn busy_reason(observation: &Observation, stable_view_secs: u64) -> Option<BusyM
         | SupervisorPhase::Starting
         | SupervisorPhase::Stopping => Some(BusyMemberActivity::SupervisorBusy(name(), supervisor.detail.clone())),
         SupervisorPhase::Serving if observation.wsrep.is_none() => Some(BusyMemberActivity::Unresponsive(name())),
+        SupervisorPhase::Serving
+            if observation.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_behind_loss_of_quorum()) =>
+        {
+            Some(BusyMemberActivity::StillApplying(name()))
+        }
         SupervisorPhase::Serving if supervisor.view_age_secs.unwrap_or(0) < stable_view_secs => {
             Some(BusyMemberActivity::RecentlyLostQuorum(name()))
         }

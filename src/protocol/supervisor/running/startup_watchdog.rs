@@ -8,7 +8,7 @@ use galera::log_markers::StateTransferKind;
 
 use crate::maintenance::BlockedByMaintenance;
 use crate::rules::pc_recovery::PcRecoveryBlocked;
-use crate::rules::start_decision::PrimaryInNewGroup;
+use crate::rules::start_decision::CannotMerge;
 use crate::types::observation::{SstProgress, StartMode, TransferStall};
 
 /// Time without a reachable primary component after which a joiner is aborted. Galera itself would wait 30 s. A
@@ -49,8 +49,8 @@ pub enum RestartReason {
     FatalLogLine(String),
     /// PC recovery of the saved view cannot complete.
     PcRecoveryBlocked(PcRecoveryBlocked),
-    /// Other members formed a newer primary component without this one.
-    ClusterMovedOn(PrimaryInNewGroup),
+    /// The server has lost quorum, and can never regain it.
+    CannotMerge(CannotMerge),
 }
 
 impl fmt::Display for RestartReason {
@@ -80,7 +80,7 @@ impl fmt::Display for RestartReason {
             }
             RestartReason::FatalLogLine(line) => f.write_str(line),
             RestartReason::PcRecoveryBlocked(reason) => reason.fmt(f),
-            RestartReason::ClusterMovedOn(others) => others.fmt(f),
+            RestartReason::CannotMerge(reason) => reason.fmt(f),
         }
     }
 }

@@ -4,7 +4,9 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use crate::rules::start_decision::CannotMerge;
 use crate::supervisor::running::RunningServer;
+use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::supervisor::transitions::stop::StopReason;
 
 /// Shutdown timeout for an aborted `mariadbd` that is not serving clients.
@@ -56,7 +58,12 @@ impl RunningServer {
         now: Instant,
     ) -> ShutdownWatchdog {
         // SIGTERM is sent even to a process that may ignore it, so that the peers notice the leave at once.
-        let waits_briefly = matches!(reason, StopReason::Aborted(_)) && self.may_ignore_sigterm();
+        let waits_briefly = match reason {
+            // A shutdown does not end the wait for a vote.
+            StopReason::Aborted(RestartReason::CannotMerge(CannotMerge::PeerLeftVote(_))) => true,
+            StopReason::Aborted(_) => self.may_ignore_sigterm(),
+            _ => false,
+        };
         let short_deadline = now + timeout.min(NEVER_SERVED_SHUTDOWN_TIMEOUT);
         let deadline = if waits_briefly { short_deadline } else { short_deadline.max(requested_at + timeout) };
         ShutdownWatchdog { deadline, killed: !self.sql_was_open, last_io: (0, now) }

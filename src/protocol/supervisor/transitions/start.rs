@@ -50,8 +50,8 @@ impl Transitions<'_> {
     pub fn on_non_primary_decision(&self, decision: &NonPrimaryDecision, peers: &[PeerStatus]) -> Vec<Effect> {
         match decision {
             NonPrimaryDecision::Bootstrap(proof) => coordinate_bootstrap(proof, peers),
-            NonPrimaryDecision::Restart(peers) => {
-                vec![Effect::StopServer(StopReason::Aborted(RestartReason::ClusterMovedOn(peers.clone())))]
+            NonPrimaryDecision::Restart(reason) => {
+                vec![Effect::StopServer(StopReason::Aborted(RestartReason::CannotMerge(reason.clone())))]
             }
             NonPrimaryDecision::Wait(_) => Vec::new(),
         }

@@ -4,7 +4,7 @@ use galera::gvwstate::SavedView;
 use galera::wsrep::WsrepClusterStatus;
 
 use super::{Effect, ServerProbeResult, ServerStartInputs, Transitions};
-use crate::state::{CleanShutdown, UnsyncedSst};
+use crate::state::{CleanShutdown, FailedDdl, UnsyncedSst};
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::observation::StartMode;
 
@@ -77,6 +77,8 @@ pub struct ServerExit<'a> {
     pub clean_shutdown: Option<CleanShutdown>,
     /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
+    /// The statement over which Galera removed the server. If the stop itself ended the vote, no probe has seen that.
+    pub failed_ddl: Option<FailedDdl>,
 }
 
 impl Transitions<'_> {
@@ -123,6 +125,9 @@ impl Transitions<'_> {
             state.record_sst_overwrite(exit.sst);
             if exit.rejected_as_ahead {
                 state.clear_pending_join();
+            }
+            if let Some(ddl) = exit.failed_ddl {
+                state.mark_ddl_failed(ddl);
             }
             if let Some(stop) = exit.clean_shutdown {
                 state.record_clean_shutdown(stop);

@@ -18,9 +18,9 @@ use crate::rules::bootstrap::prove_first_deploy;
 use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::position::LastRunEvidence;
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
-use crate::rules::start_decision::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
+use crate::rules::start_decision::{CannotMerge, NonPrimaryDecision, StartDecision};
 use crate::state::{
-    BootstrapIntent, CleanShutdown, MemberNameAndInstanceId, PendingEpoch, PendingJoin, SyncedMemberSnapshot,
+    BootstrapIntent, CleanShutdown, FailedDdl, MemberNameAndInstanceId, PendingEpoch, PendingJoin, SyncedMemberSnapshot,
 };
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::types::epoch::EpochHistory;
@@ -323,7 +323,7 @@ fn non_primary_member_coordinates_reachable_peers_or_stops() {
         [Effect::CoordinateBootstrap(Box::new(first_deploy_proof()), vec![member(1).name])]
     );
     assert!(matches!(
-        effects_of(NonPrimaryDecision::Restart(PrimaryInNewGroup(Vec::new())))[..],
+        effects_of(NonPrimaryDecision::Restart(CannotMerge::PrimaryInNewGroup(Vec::new())))[..],
         [Effect::StopServer(StopReason::Aborted(_))]
     ));
 }
@@ -743,6 +743,7 @@ fn exit_effects_depend_on_stop_reason() {
         rejected_as_ahead: false,
         clean_shutdown: None,
         saved_view: Some(&view),
+        failed_ddl: None,
     };
     let aborted = ServerExit { stop_reason: Some(&abort), ..crashed };
     let clean_shutdown = Some(CleanShutdown { position: position_at(9), was_last_member: true });
@@ -757,6 +758,11 @@ fn exit_effects_depend_on_stop_reason() {
         (aborted, "[last_view.view] MoveGvwstate", "the view is saved before the file is moved"),
         (ServerExit { start_mode: StartMode::Adopted, ..aborted }, "", "this supervisor has not tried the view yet"),
         (ServerExit { saved_view: None, ..aborted }, "", "there is no view to keep"),
+        (
+            ServerExit { saved_view: None, failed_ddl: Some(FailedDdl { seqno: 9, error: None }), ..aborted },
+            "[data.inconsistency]",
+            "the stop has ended a vote",
+        ),
     ];
     check_all_rows(rows, |(end, expected, case)| {
         assert_eq!(describe_effects(&member_state, &fenced(&member_state, true).on_exit(&end)), expected, "{case}")

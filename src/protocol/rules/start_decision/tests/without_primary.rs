@@ -5,7 +5,7 @@ use galera::uuid::Uuid;
 
 use crate::fixtures::{
     STATE_UUID, cluster_of_size, down_member, empty_member, member, non_primary_member, primary_member, reachable,
-    saved_view, unreachable_peer,
+    removed_over_ddl, saved_view, unreachable_peer,
 };
 use crate::rules::bootstrap::BootstrapRefused;
 use crate::rules::pc_recovery::PcRecoveryBlocked;
@@ -14,7 +14,7 @@ use crate::rules::start_decision::{
 };
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::epoch::Epoch;
-use crate::types::observation::{Observation, PeerStatus};
+use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 /// Returns the start decision of `mysql/0` in a three-member cluster.
 fn decide_for_first_member(own: &Observation, others: &[PeerStatus]) -> StartDecision {
@@ -105,4 +105,39 @@ fn non_primary_server_restarts_only_if_group_name_changed() {
         let actual = decide_without_primary(&cluster_of_size(3), AutoRecovery::Provable, &member(0), &own, &others);
         assert_eq!(matches!(actual, NonPrimaryDecision::Restart(_)), restarts, "{case}: {actual:?}");
     });
+}
+
+/// Returns a running member at seqno 9 that lost quorum a minute ago.
+fn survivor(index: u32, is_applying: bool) -> Observation {
+    let member = non_primary_member(index, 9, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
+    member.with_wsrep(|w| (w.ready, w.local_index) = (is_applying, Some(0)))
+}
+
+#[test]
+fn server_is_stopped_if_a_peer_has_left_the_vote_that_it_waits_for() {
+    let left = || reachable(removed_over_ddl(1, 10, 12));
+    let voting = |index| survivor(index, true);
+    let cut_off = reachable(down_member(1, 9).with(|o| o.member_state.mark_inconsistent()));
+    let rows = [
+        (voting(0), [left(), reachable(voting(2))], true, "the statement is this member's next write set"),
+        (voting(0), [cut_off, reachable(voting(2))], true, "mysql/1 could not vote"),
+        (voting(0), [left(), unreachable_peer(2)], false, "mysql/2 may still restore quorum"),
+        (survivor(0, false), [left(), reachable(voting(2))], false, "the statement has ended here"),
+        (voting(0).in_maintenance(), [left(), reachable(voting(2))], false, "maintenance mode"),
+        (down_member(0, 9), [left(), reachable(voting(2))], false, "mariadbd is already stopped"),
+    ];
+    check_all_rows(rows, |(own, others, restarts, case)| {
+        let actual = decide_without_primary(&cluster_of_size(3), AutoRecovery::Provable, &member(0), &own, &others);
+        assert_eq!(matches!(actual, NonPrimaryDecision::Restart(_)), restarts, "{case}: {actual:?}");
+    });
+}
+
+#[test]
+fn no_recovery_stops_a_survivor_that_is_still_applying() {
+    for (is_applying, bootstraps) in [(true, false), (false, true)] {
+        let own = survivor(0, is_applying);
+        let others = [1, 2].map(|index| reachable(down_member(index, 8)));
+        let actual = decide_without_primary(&cluster_of_size(3), AutoRecovery::Provable, &member(0), &own, &others);
+        assert_eq!(matches!(actual, NonPrimaryDecision::Bootstrap(_)), bootstraps, "{actual:?}");
+    }
 }

@@ -14,7 +14,8 @@ module Replay
       /\bfor\s+(explain|analyze)\b|\bkill\b|is_used_lock|(data|index)\s+directory/i,
       /\A(commit|rollback)\b.*(?<!no )release/i,
       /\A\W*set\s+(password|global|@@global)\b|max_statement_time|\bdebug_(dbug|sync)\b|performance_schema|\bmtr\./i,
-      /\A\W*show\s+(\S+\s+)?(status|processlist|engine|bin|master|slave|explain|analyze|profile|open)/i
+      /\bshow\s+(full\s+)?processlist/i,
+      /\A\W*show\s+(\S+\s+)?(status|engine|bin|master|slave|explain|analyze|profile|open)/i
     )
     # Results that describe the server or its statistics, and so differ between any two servers.
     DESCRIBES_SERVER = /@@|information_schema|\A\W*show\s+(\w+\s+)?(variables|index|keys|plugins)|\A\W*checksum/i

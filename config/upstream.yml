@@ -30,7 +30,7 @@ galera-4/galera-4-26.4.27.tar.gz:
   version: '26.4.27'
   license: GPL-2.0-only
   shipped: true
-  note: "Bundles Asio (BSL-1.0)."
+  note: "Bundles Asio (BSL-1.0). Modified by src/galera-patches, under GPL-2.0-only."
   source: galera-4
   series: '26.4'
   url: https://dlm.mariadb.com/4786688/mysql-wsrep/mysql-wsrep-8.0.46-26.27/galera-4.27/source/galera-4-26.4.27.tar.gz

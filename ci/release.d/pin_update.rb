@@ -6,6 +6,8 @@ module Release
   # Implements `ci/release blobs --update`: moves pins to the newest versions that Debian serves now. New checksums come
   # from Debian's signed index. Everything is downloaded before the first file changes.
   class PinUpdate
+    PATCHED_SOURCES = %w[mariadb galera-4].freeze
+
     # A pinned blob and the Debian archive that replaces it. `download` is the local copy of that archive.
     Move = Struct.new(:blob, :archive, :download) do
       def path = "#{blob.path.rpartition(blob.version).first}#{archive.label}#{archive.extension}"
@@ -73,9 +75,9 @@ module Release
 
     def packages_using(path) = Package.all(@root).select { |package| package.includes?(path) }.map(&:name)
 
-    # Raises Error unless the release's own patches apply to the new MariaDB archive, as they must in its package.
+    # Raises Error unless the release's own patches apply to the new archive, as they must in its package.
     def check_patches(move, dir)
-      return unless move.blob.source == 'mariadb'
+      return unless PATCHED_SOURCES.include?(move.blob.source)
 
       package = Package.all(@root).find { |it| it.includes?(move.path) }
       source = Dir.mktmpdir(nil, dir)

@@ -12,8 +12,7 @@ module Bench
                'power-other' => 'Power loss of a non-writer', 'power-writer' => 'Power loss of the writer',
                'replace' => 'Replacement of a non-writer, with an SST' }.freeze
     STALLS = { 'table-lock' => 'Table lock on a standby', 'read-lock' => 'Global read lock on the writer',
-               'import' => 'Import deadlock on the writer',
-               'appliers' => 'Applier deadlock on a standby', 'hung-disk' => 'Hung disk on the writer',
+               'import' => 'Import deadlock on the writer', 'hung-disk' => 'Hung disk on the writer',
                'full-disk' => 'Full disk on a standby',
                'rollback' => 'Crash of a standby in a large transaction',
                'mtu' => 'A standby drops large packets' }.freeze
@@ -100,7 +99,6 @@ module Bench
       when 'table-lock' then stalls.table_lock(other, &without[other])
       when 'read-lock' then stalls.global_read_lock(writer, &without[writer])
       when 'import' then stalls.import_deadlock(writer, &without[writer])
-      when 'appliers' then stalls.applier_deadlock(other, writer, &without[other])
       when 'hung-disk' then stalls.hung_disk(writer, &without[writer])
       when 'full-disk' then stalls.full_disk(other, &without[other])
       when 'mtu' then stalls.small_mtu(other, writer, &without[other])

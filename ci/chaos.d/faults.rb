@@ -131,7 +131,7 @@ module Chaos
       target = member_name(item.on.first)
       other = member_name(item.on.first - 1)
       case item.how
-      when 'applier_deadlock', 'small_mtu' then stalls.public_send(item.how, target, other, &block)
+      when 'small_mtu' then stalls.small_mtu(target, other, &block)
       when 'crash_rollback'
         # On a busy machine the whole batch takes minutes, and the other faults would be over before the crash.
         stalls.crash_rollback(target, seconds: 10) do |conflicting_write|

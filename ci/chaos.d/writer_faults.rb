@@ -17,8 +17,7 @@ module Chaos
                      'table-lock' => [4, nil, 3..8],
                      'proxy-link' => [6, %w[peer one one-and-peer cross both], 3..24] }.freeze
 
-    STALL_KINDS = %w[table_lock global_read_lock import_deadlock applier_deadlock crash_rollback full_disk hung_disk
-                     small_mtu].freeze
+    STALL_KINDS = %w[table_lock global_read_lock import_deadlock crash_rollback full_disk hung_disk small_mtu].freeze
     STALLS = { 'stall' => [1, STALL_KINDS, 25..35] }.freeze
 
     # The schedules of `--stalls`: a member blocks the others, and another fault strikes at about the time when it
@@ -27,7 +26,7 @@ module Chaos
       random = Random.new(seed)
       target = -> { %w[writer standby].sample(random: random) }
       stall = item(random, STALLS, 1, target.call)
-      stall.on = ['standby'] if %w[applier_deadlock small_mtu].include?(stall.how)
+      stall.on = ['standby'] if stall.how == 'small_mtu'
       Schedule.new([stall,
                     item(random, MOVES.slice('move', 'kill', 'split').merge(DISTURBANCES.except('kill')),
                          random.rand(10..28), target.call),

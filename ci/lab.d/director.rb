@@ -273,6 +273,8 @@ class Lab
     # Returns the job's manifest properties with the `--property job.name=value` overrides applied.
     def properties(job)
       merged = Marshal.load(Marshal.dump(job['properties'] || {}))
+      # Parallel appliers deadlock on Debian's Galera.
+      merged['applier_threads'] ||= 1 if job['name'] == 'mariadb' && !@lab.patched_galera?
       @state['properties'].each do |path, value|
         name, *parents, leaf = path.split('.')
         parents.reduce(merged) { |node, key| node[key] ||= {} }[leaf] = value if name == job['name']

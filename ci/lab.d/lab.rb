@@ -61,16 +61,20 @@ class Lab
   # `disk` is the size of each member's disk image in MiB. With `disk: nil`, the persistent disks are directories on the
   # host, which have the host's speed and free space, but lose no unsynced write in `power_off`. The templates are then
   # told the size `declared_disk`. `memory` is the MiB that the VMs report instead of the host's. It is not enforced.
+  # `compiled` names the packages to take from `ci/release compile`.
   def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: DISK_MIB, declared_disk: 1024, memory: nil,
-         deploy: true, series: Series.chosen.name, release: nil)
+         deploy: true, series: Series.chosen.name, release: nil, compiled: Packages.compiled)
     raise Error, "lab #{name} already exists; remove it with `ci/lab down`" if File.exist?(state_file)
 
     # Lets the test runner remove this lab even if the spec is killed.
     File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
     FileUtils.mkdir_p(dir)
     save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk,
-         'declared_disk' => declared_disk,
+         'declared_disk' => declared_disk, 'compiled' => compiled,
          'series' => series, 'release' => release, 'instances' => [])
+    unless patched_galera? || properties.key?('mariadb.applier_threads')
+      warn "lab #{name} runs one applier, because Debian's Galera lacks the patch that `ci/test packages` compiles"
+    end
     deploy(start: deploy, memory: memory)
   end
 
@@ -97,6 +101,7 @@ class Lab
   # The property overrides and ops files given to `up` or `deploy`.
   def properties = state['properties']
   def ops = state['ops']
+  def patched_galera? = state['compiled'].include?('galera-4')
   def series = Series.named(state['series'])
 
   # The checkout whose jobs, manifest and executables are deployed. Pass another as `release:` to `up` or `deploy`.
@@ -365,7 +370,7 @@ class Lab
   end
 
   def packages_dir = File.join(dir, ['packages', *state['release']&.then { |path| File.basename(path) }].join('-'))
-  def packages = Packages.new(packages_dir, release)
+  def packages = Packages.new(packages_dir, release, state['compiled'])
 
   def link_packages(vm)
     FileUtils.mkdir_p(vm.vcap('packages'))

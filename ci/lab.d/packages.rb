@@ -49,12 +49,13 @@ class Lab
       compiled.include?(name) ? File.join(compiled_dir(name), path) : DEBIAN.fetch(name).fetch(path)
     end
 
-    def initialize(dir, release) = (@dir, @release = dir, release)
+    attr_reader :compiled
+
+    def initialize(dir, release, compiled = self.class.compiled) = (@dir, @release, @compiled = dir, release, compiled)
 
     # Raises Error unless the MariaDB `series` is available.
     def install(series)
       install_third_party(series)
-      compiled = self.class.compiled
       install_mariadb_galera unless compiled.include?('mariadb-galera')
       # Optional, because most benchmarks do not build it.
       uses_cargo_backup = !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
@@ -63,7 +64,6 @@ class Lab
 
     # Like `install`, without what Cargo builds.
     def install_third_party(series)
-      compiled = self.class.compiled
       compiled.each { |name| link(compiled_package(name), File.join(@dir, name)) }
       debian_packages.except(*compiled).each { |name, links| link_files(name, links) }
       unless names.include?(series.package)

@@ -29,7 +29,7 @@ class Lab
       end
     end
 
-    # With several appliers, OPTIMIZE TABLE can deadlock with a write that cascades to its table.
+    # With several appliers and Debian's Galera, OPTIMIZE TABLE can deadlock with a write that cascades to its table.
     def applier_deadlock(member, writer)
       name, log = "#{@database}.f#{SecureRandom.hex(3)}_", LogTail.new(@lab.vm(member), LogTail::SERVER)
       child = lambda do |n|

@@ -1,11 +1,39 @@
 # frozen_string_literal: true
 
-require_relative 'support/cluster_helpers'
+require_relative '../../ci/lab.d/stalls'
+require_relative 'support/client_load'
+require_relative 'support/writer_helpers'
+
+# The release's patch removes the known cause, so these examples use Debian's Galera.
+unpatched = Lab::Packages.compiled - ['galera-4']
+
+RSpec.describe 'a standby whose appliers have deadlocked', type: :cluster do
+  include WriterHelpers
+  ClusterSpec.with_lab_and_client(self, 'stuck', ops: ClusterSpec::DEFAULT, compiled: unpatched)
+
+  def removals
+    causes = lab.members.to_h { |i| [i, log(i, Lab::LogTail::AGENT).scan(/stall\.removed .*cause=(\w+)/).flatten] }
+    causes.reject { |_, found| found.empty? }
+  end
+
+  it 'leaves, and is restarted' do
+    writer = current_writer
+    standby = (lab.members - [writer]).last
+    with_client_load('an applier deadlock') do
+      Lab::Stalls.new(lab).applier_deadlock(standby, writer) do
+        wait("#{standby} to leave") { removals.any? }
+        wait('the others to continue') { (lab.members - [standby]).all? { |other| synced?(other, cluster_size: '2') } }
+        client.wait_for_writes
+        expect(removals).to eq(standby => ['lock'])
+      end
+    end
+  end
+end
 
 RSpec.describe 'an applier deadlock on members that cannot leave', type: :cluster do
   properties = { 'mariadb.applier_threads' => 4, 'mariadb.stalled_member_timeout' => 'never' }
   ClusterSpec.with_lab(self, 'deadlock', rebuild_on_failure: false, ops: ClusterSpec::MINIMAL_WITH_PROXY,
-                       properties: properties)
+                       properties: properties, compiled: unpatched)
 
   # The conflict is also logged, but resolves itself, if the later transaction is the one that requests the lock.
   def deadlocked?(instance)

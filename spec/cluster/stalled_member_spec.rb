@@ -96,12 +96,6 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
     end
   end
 
-  it 'is restarted if its appliers have deadlocked' do
-    with_client_load('an applier deadlock') do
-      stalls.applier_deadlock(standby, writer) { expect_removal(standby, 'lock') }
-    end
-  end
-
   it 'finishes its crash rollback before it joins, and deletes its old gcache pages' do
     page = data_path(standby, 'gcache.page.000007')
     expect(lab.exec(standby, 'touch', page)).to be_ok

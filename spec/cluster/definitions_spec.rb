@@ -94,6 +94,8 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
   it 'opens no view when mariadb-upgrade runs after an SST on 10.11', if: Lab::Series.chosen.name == '10.11' do
     rows(0, 'CREATE DATABASE tenant')
     create_trap_view('tenant')
+    # As on a donor that has not finished its own upgrade.
+    lab.members.each { |i| lab.exec(i, 'sh', '-c', "rm #{data_path(i, 'mysql')}/*_upgrade_info.opt") }
     lab.recreate('mysql/2', lose_disk: true, drain: true)
     wait_post_sync_done
     expect(members_that_opened_trap_view).to eq([])

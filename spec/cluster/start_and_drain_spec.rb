@@ -21,6 +21,10 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
         .to eq([[1, 'mysql/0', 'FirstDeploy']])
     end
 
+    it 'does not upgrade the system tables that a member has received by SST', :gate do
+      expect([1, 2].map { |i| log(i, 'mariadb/mariadb-upgrade.log') }).to all(include('already upgraded'))
+    end
+
     it 'runs the Galera version that the release ships', :packages do
       unless Lab::Packages.compiled.include?('galera-4')
         skip "NOT BUILT HERE: the lab uses Debian's older Galera; run `ci/release compile galera-4`"

@@ -47,6 +47,7 @@ All programs:
   upgrade.corrupt_tables_dropped: The supervisor dropped corrupt system tables so that `mariadb-upgrade` can recreate them.
   upgrade.done: "`mariadb-upgrade` finished."
   upgrade.failed: The upgrade of the system tables failed.
+  upgrade.info_copy_failed: The version of the system tables could not be copied, so `mariadb-upgrade` may run needlessly after an SST.
   upgrade.log_settings_restore_failed: The query log settings could not be restored after `mariadb-upgrade`.
   upgrade.orphan_killed: The supervisor killed a `mariadb-upgrade` process left over from a previous run.
   upgrade.yielded: The supervisor stopped `mariadb-upgrade` because it blocked another session, and will run it again.

@@ -216,6 +216,38 @@ impl DataDir {
         Ok(UPGRADE_INFO_FILES.iter().filter_map(read_series).max().max(self.read_series_marker()?))
     }
 
+    /// Copies the upgrade info files to where `mariadb-backup` finds them, so that SSTs and backups carry the version of
+    /// their system tables. Call it after `mariadb-upgrade` has succeeded.
+    pub fn export_upgrade_info(&self) -> Result<()> {
+        for name in UPGRADE_INFO_FILES {
+            let copy = self.upgrade_info_copy(name);
+            match read_upgrade_info(&self.path.join(name))? {
+                info if info == read_upgrade_info(&copy)? => {}
+                Some(info) => write_atomically(&copy, info.as_bytes(), 0o640)?,
+                None => remove_durably(&copy)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Recreates the upgrade info files from their [copies](Self::export_upgrade_info), if the data arrived without any.
+    pub fn import_upgrade_info(&self) -> Result<()> {
+        if UPGRADE_INFO_FILES.iter().any(|name| self.path.join(name).exists()) {
+            return Ok(());
+        }
+        for name in UPGRADE_INFO_FILES {
+            if let Some(info) = read_upgrade_info(&self.upgrade_info_copy(name))? {
+                write_atomically(&self.path.join(name), info.as_bytes(), 0o640)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `mariadb-backup` copies only files with known extensions. The server reads no `.opt` file but `db.opt`.
+    fn upgrade_info_copy(&self, name: &str) -> PathBuf {
+        self.path.join("mysql").join(format!("{name}.opt"))
+    }
+
     fn read_series_marker(&self) -> Result<Option<ReleaseSeries>> {
         let path = self.path.join(SERIES_MARKER_FILE);
         let read = || ReleaseSeries::try_from(fs::read_to_string(&path)?).map_err(anyhow::Error::msg);
@@ -497,6 +529,10 @@ fn stable_hash(parts: impl IntoIterator<Item = String>) -> u64 {
     digest.iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte))
 }
 
+fn read_upgrade_info(path: &Path) -> Result<Option<String>> {
+    read_if_exists(path).with_context(|| format!("could not read {}", path.display()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -505,6 +541,28 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::new(temp.path());
         (temp, dir)
+    }
+
+    #[test]
+    fn upgrade_info_returns_only_to_data_that_has_none() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = DataDir::new(dir.path());
+        let [new, old] = UPGRADE_INFO_FILES.map(|name| dir.path().join(name));
+        fs::create_dir(dir.path().join("mysql")).unwrap();
+        fs::write(&old, "10.11.19-MariaDB").unwrap();
+        data.export_upgrade_info().unwrap();
+
+        // What an upgrade to the next series does.
+        fs::remove_file(&old).unwrap();
+        fs::write(&new, "11.8.10-MariaDB").unwrap();
+        data.import_upgrade_info().unwrap();
+        assert!(!old.exists());
+        data.export_upgrade_info().unwrap();
+
+        // What an SST does.
+        fs::remove_file(&new).unwrap();
+        data.import_upgrade_info().unwrap();
+        assert_eq!((fs::read_to_string(&new).unwrap().as_str(), old.exists()), ("11.8.10-MariaDB", false));
     }
 
     #[test]

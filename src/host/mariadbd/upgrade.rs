@@ -79,12 +79,17 @@ pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) 
     if processes::kill_clients_of_socket(&config.mariadb.upgrade_program, socket) {
         log::warn("upgrade.orphan_killed", &[("logs", &"general_log and slow_query_log may have been left disabled")]);
     }
+    // Without the upgrade info, `mariadb-upgrade` only does more than it must, so a full disk need not fail this step.
+    let datadir = DataDir::new(&config.mariadb.data_dir);
+    let log_copy_error = |e: anyhow::Error| log::warn("upgrade.info_copy_failed", &[("reason", &format!("{e:#}"))]);
+    datadir.import_upgrade_info().unwrap_or_else(log_copy_error);
     let log_settings = sql::get_query_log_settings(socket, user)
         .map_err(sql::to_readable_error)
         .context("could not read the query log settings")?;
     for attempt in 1..=MAX_ATTEMPTS {
         match run_mariadb_upgrade(config, log_settings, progress_count)? {
             UpgradeAttemptOutcome::Done => {
+                datadir.export_upgrade_info().unwrap_or_else(log_copy_error);
                 log::info("upgrade.done", &[("after_ms", &started_at.elapsed().as_millis())]);
                 return Ok(());
             }
@@ -131,9 +136,10 @@ fn run_mariadb_upgrade(
             .arg(format!("--socket={}", config.mariadb.socket.display()))
             .arg(format!("--user={}", config.mariadb.admin_user)),
     };
-    // An SST does not copy the version file. Without a series marker either, the data comes from the oldest supported
-    // series and the server still runs that series, so user tables need no check. Skipping the check matters: it
-    // prepares every view, which can run a client's `SQL SECURITY INVOKER` function as the administrator.
+    // Data has no version file if its donor had not finished an upgrade. Without a series marker either, it comes from
+    // the oldest supported series and the server still runs that series, so user tables need no check. Skipping the
+    // check matters: it prepares every view, which can run a client's `SQL SECURITY INVOKER` function as the
+    // administrator.
     if DataDir::new(&config.mariadb.data_dir).newest_series_that_opened_data()?.is_none() {
         command.arg("--upgrade-system-tables");
     }

@@ -18,8 +18,9 @@ use anyhow::{Context, Result, ensure};
 
 use crate::repository::authentication::{AuthenticationKeys, MAC_BYTES};
 
-/// The zstd compression level of each frame. It is fast enough to keep up with most disks.
-const ZSTD_LEVEL: i32 = 3;
+/// The zstd compression level of each frame. One thread compresses a backup, and limits its speed. The default level of
+/// 3 takes up to three times as long, and saves a tenth of the size at most.
+const ZSTD_LEVEL: i32 = 1;
 /// Maximum uncompressed size of a frame. Readers refuse larger frames. A frame fits into the pipe to its consumer,
 /// which therefore works while the next frame is decoded.
 const FRAME_BYTES: usize = 1 << 20;

@@ -143,7 +143,8 @@ RSpec.describe 'job mariadb', type: :rendering do
     expect(options)
       .to include('innodb_flush_log_at_trx_commit' => '1', 'binlog_format' => 'ROW', 'innodb_autoinc_lock_mode' => '2',
                   'innodb_buffer_pool_dump_at_shutdown' => 'ON',
-                  'innodb_buffer_pool_load_at_startup' => 'ON', 'wsrep_on' => 'ON')
+                  'innodb_buffer_pool_load_at_startup' => 'ON', 'innodb_buffer_pool_dump_pct' => '100',
+                  'wsrep_on' => 'ON')
     expect(options['wsrep_provider_options']).to include('pc.recovery=true', 'gcache.recover=yes')
   end
 

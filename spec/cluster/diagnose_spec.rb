@@ -162,7 +162,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
       monitoring(0)['capacity'].then { |it| it['gcache_bytes'] == 16 << 20 && it['write_rate'] }
     end
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
-    wait_warning('UnsafeSetting', %r{is not 1 on mysql/1})
+    rows(0, 'SET GLOBAL sync_binlog = 0')
+    wait_warning('UnsafeSetting', %r{is not 1 on mysql/0(,| and) mysql/1})
 
     before = log(2, 'mariadb/mariadb.err.log').size
     lab.power_off(2)
@@ -173,7 +174,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(log(2, 'mariadb/mariadb.err.log')[before..]).to include('IST completed on joiner')
     wait('the length of the absence to be recorded') { monitoring(0).dig('journal_stats', 'longest_peer_absence_secs') }
   ensure
-    lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
+    [0, 1].each { |i| lab.sql(i, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1, sync_binlog = 1') }
   end
 
   it 'warns about low space for temporary files or logs' do

@@ -51,6 +51,7 @@ pub const VARIABLE_NAMES: &[&str] = &[
     "table_open_cache",
     "table_definition_cache",
     "innodb_flush_log_at_trx_commit",
+    "sync_binlog",
     "wsrep_provider_options",
 ];
 
@@ -67,9 +68,11 @@ impl GlobalStatus {
         self.0.get(name)?.parse().ok()
     }
 
-    /// Returns whether InnoDB syncs its redo log at every commit. With settings 0 and 2 it syncs only once a second.
+    /// Returns whether the redo log and the binary log are both synced at every commit. With settings 0 and 2, InnoDB
+    /// syncs only once a second.
     pub fn flushes_log_at_commit(&self) -> Option<bool> {
-        self.get_u64("innodb_flush_log_at_trx_commit").map(|setting| matches!(setting, 1 | 3))
+        let (redo_log, binlog) = (self.get_u64("innodb_flush_log_at_trx_commit")?, self.get_u64("sync_binlog")?);
+        Some(matches!(redo_log, 1 | 3) && binlog == 1)
     }
 
     /// Returns the bytes of write-sets sent and received since the server started. The gcache stores both kinds.
@@ -129,9 +132,12 @@ mod tests {
     }
 
     #[test]
-    fn only_settings_1_and_3_flush_at_commit() {
-        let found = ["0", "1", "2", "3"]
-            .map(|value| status_with("innodb_flush_log_at_trx_commit", value).flushes_log_at_commit());
-        assert_eq!(found, [false, true, false, true].map(Some));
+    fn commit_is_flushed_only_if_both_logs_are() {
+        let rows = [(1, 1, true), (3, 1, true), (0, 1, false), (2, 1, false), (1, 0, false), (1, 100, false)];
+        for (redo_log, binlog, expected) in rows {
+            let settings = [("innodb_flush_log_at_trx_commit", redo_log), ("sync_binlog", binlog)];
+            let status = GlobalStatus::from_rows(settings.map(|(name, value)| (name.to_owned(), value.to_string())));
+            assert_eq!(status.flushes_log_at_commit(), Some(expected), "{settings:?}");
+        }
     }
 }

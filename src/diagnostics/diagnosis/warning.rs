@@ -257,7 +257,8 @@ impl fmt::Display for ClusterWarning {
             ),
             ClusterWarning::CommitsNotSynced(members) => write!(
                 f,
-                "innodb_flush_log_at_trx_commit is not 1 on {}. A power loss of all members loses commits",
+                "innodb_flush_log_at_trx_commit or sync_binlog is not 1 on {}. A power loss can lose commits, or leave \
+                 gaps in the binary log",
                 format_names(members)
             ),
             ClusterWarning::EphemeralDiskNearlyFull(members) => {

@@ -13,7 +13,7 @@ pub const TARGET_IST_WINDOW: Duration = Duration::from_secs(30 * 60);
 #[serde(default)]
 pub struct Capacity {
     /// Whether commits are flushed before they are acknowledged, according to the current
-    /// `innodb_flush_log_at_trx_commit`.
+    /// `innodb_flush_log_at_trx_commit` and `sync_binlog`.
     pub flushes_log_at_commit: Option<bool>,
     pub gcache_bytes: Option<u64>,
     pub sizes: Option<ServerSizes>,

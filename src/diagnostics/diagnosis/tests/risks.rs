@@ -33,7 +33,7 @@ fn risk_warnings_start_at_their_thresholds() {
     };
     let rows = [
         (syncs(true), None),
-        (syncs(false), Some("UnsafeSetting: innodb_flush_log_at_trx_commit is not 1 on mysql/2.")),
+        (syncs(false), Some("UnsafeSetting: innodb_flush_log_at_trx_commit or sync_binlog is not 1 on mysql/2.")),
         (free(512 << 20), None),
         (free((512 << 20) - 1), Some("DiskNearlyFull: less than 512 MiB free for logs or temporary files")),
         (

@@ -130,6 +130,10 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     expect(text).to include('mariadb_galera_members_reachable 3',
                             'mariadb_galera_bootstraps_total{proof="FirstDeploy"} 1',
                             'mariadb_galera_peer_reachable{peer="mysql/2",port="galera"} 1')
+    wait('a replication latency') do
+      write(0, SecureRandom.hex(4))
+      metrics(0).match?(/^mariadb_galera_replication_latency_seconds 0\.\d/)
+    end
     expect(http(0, '/v1/report?from=x').first).to eq(400)
   end
 

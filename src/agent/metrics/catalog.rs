@@ -95,6 +95,8 @@ metrics! {
         "1 if flow control is pausing replication, otherwise 0.";
     FLOW_CONTROL_REQUESTED = gauge "mariadb_galera_flow_control_requested" []
         "1 if this member is asking the cluster to pause replication, otherwise 0.";
+    REPLICATION_LATENCY_SECONDS = gauge "mariadb_galera_replication_latency_seconds" []
+        "Mean time until all nodes had received a message from this member, within the last minute, in seconds.";
     DESYNC_REQUESTS = gauge "mariadb_galera_desync_requests" []
         "Number of operations that are keeping this member desynced (wsrep_desync_count).";
     SEQNO = gauge "mariadb_galera_seqno" []

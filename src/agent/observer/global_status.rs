@@ -42,6 +42,7 @@ pub const STATUS_NAMES: &[&str] = &[
     "wsrep_local_bf_aborts",
     "wsrep_received_bytes",
     "wsrep_replicated_bytes",
+    "wsrep_evs_repl_latency",
 ];
 /// The system variables to query. Never query all of them, because some contain secrets.
 pub const VARIABLE_NAMES: &[&str] = &[
@@ -78,6 +79,16 @@ impl GlobalStatus {
     /// Returns the bytes of write-sets sent and received since the server started. The gcache stores both kinds.
     pub fn total_write_set_bytes(&self) -> Option<u64> {
         self.get_u64("wsrep_replicated_bytes")?.checked_add(self.get_u64("wsrep_received_bytes")?)
+    }
+
+    /// Returns the mean time until all nodes had acknowledged a message of this member. Galera reports
+    /// `min/mean/max/deviation/count`, and starts again every minute. Returns `None` until it has sent another message.
+    pub fn replication_latency_secs(&self) -> Option<f64> {
+        let fields: Vec<&str> = self.0.get("wsrep_evs_repl_latency")?.split('/').collect();
+        match fields[..] {
+            [_, mean, _, _, count] if count != "0" => mean.parse().ok(),
+            _ => None,
+        }
     }
 
     pub fn sizes(&self) -> Option<ServerSizes> {
@@ -129,6 +140,13 @@ mod tests {
             Some(7)
         );
         assert_eq!(status_with("wsrep_received_bytes", "4").total_write_set_bytes(), None);
+    }
+
+    #[test]
+    fn replication_latency_is_the_mean_of_a_nonempty_period() {
+        let found = ["4.1e-05/0.0012/0.02/0.003/57", "0/0/0/0/0", ""]
+            .map(|value| status_with("wsrep_evs_repl_latency", value).replication_latency_secs());
+        assert_eq!(found, [Some(0.0012), None, None]);
     }
 
     #[test]

@@ -104,6 +104,9 @@ fn write_server_metrics(writer: &mut MetricsWriter, observation: &Observation, g
         for (variable, metric) in catalog::SERVER_METRICS {
             writer.write_if_known(*metric, global_status.get_u64(variable));
         }
+        if let Some(seconds) = global_status.replication_latency_secs() {
+            writer.write(catalog::REPLICATION_LATENCY_SECONDS, seconds);
+        }
     }
 }
 

@@ -514,7 +514,7 @@ module Chaos
     # Sends failing DDL to the writer. A table lock delays it on the targets.
     def during_held_ddl(item)
       delete_quarantines
-      writer = @lab.members.index(@transactions.last_writer)
+      writer = @lab.members.index(Lab.wait('a first commit', 30) { @transactions.last_writer })
       locks = item.on.map { |i| Lab::PersistentClient.new(@lab.vm(member_name(i)), Lab::SOCKET_CLIENT) }
       # An order would wait for the lock too, and flow control would then keep the DDL from being replicated.
       client = @transactions.without_orders do

@@ -27,6 +27,7 @@ All programs:
   mariadbd.started: The supervisor started `mariadbd`.
   position.found: The supervisor finished checking the Galera position of the member's data.
   position.regressed: The position on disk is lower than a position that this member reached earlier. The disk has lost transactions.
+  position_recovery.shutdown_hung: Position recovery had reported the position, and was killed because it did not exit.
   position_recovery.killed: Position recovery was killed by another process. The supervisor retries.
   post_sync.failed: The member became Synced, but a follow-up task, such as creating the seeded users, failed.
   seeded: The supervisor applied changes to the seeded databases and users.

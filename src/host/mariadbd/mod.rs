@@ -210,6 +210,11 @@ pub fn recover_position(config: &MemberConfig, progress: &CancellableJobProgress
     }
 }
 
+/// Time without I/O after which a recovery that has reported its position is killed, and that position is used. It is
+/// durable by then. MariaDB 10.11.19 can spin in its shutdown, if it is purging a table with an indexed virtual column or
+/// a long unique key (`close_and_reopen` in `trx0purge.cc`).
+const RECOVERY_SHUTDOWN_STALL: Duration = Duration::from_secs(10);
+
 enum WsrepRecoverOutcome {
     Completed(RecoveredPosition),
     Killed(Signal),
@@ -237,15 +242,26 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
         .arg(format!("--log-error={}", output_path.display()))
         .spawn()
         .with_context(|| format!("could not start {} --wsrep-recover", config.mariadb.program.display()))?;
-    let status =
-        wait_with_stall_timeout(&mut child, "position recovery", config.timeouts.wsrep_recover_stall, progress);
+    let read_output = || {
+        let output = fs::read(&output_path).with_context(|| format!("could not read {}", output_path.display()))?;
+        anyhow::Ok(String::from_utf8_lossy(&output).into_owned())
+    };
+    let has_position = || read_output().is_ok_and(|output| parse_recovered_position(&output).is_some());
+    let is_stalled =
+        |idle| idle > config.timeouts.wsrep_recover_stall || (idle > RECOVERY_SHUTDOWN_STALL && has_position());
+    let waited = wait_until_stalled(&mut child, "position recovery", is_stalled, progress);
     remove_durably(&temp_tc_log)?;
-    let status = status?;
+    let status = match waited {
+        Err(e) if has_position() && !progress.is_cancelled() => {
+            log::warn("position_recovery.shutdown_hung", &[("reason", &format!("{e:#}"))]);
+            ExitStatus::default()
+        }
+        waited => waited?,
+    };
     if let Some(signal) = external_kill_signal(status) {
         return Ok(WsrepRecoverOutcome::Killed(signal));
     }
-    let output = fs::read(&output_path).with_context(|| format!("could not read {}", output_path.display()))?;
-    let output = String::from_utf8_lossy(&output);
+    let output = read_output()?;
     match parse_recovered_position(&output) {
         Some(recovered) if status.success() => {
             if tc_log_corrupt {
@@ -322,6 +338,16 @@ pub fn wait_with_stall_timeout(
     stall_timeout: Duration,
     progress: &CancellableJobProgress,
 ) -> Result<ExitStatus> {
+    wait_until_stalled(child, description, |idle| idle > stall_timeout, progress)
+}
+
+/// Like [`wait_with_stall_timeout`]. `is_stalled` receives the time since the last I/O.
+fn wait_until_stalled(
+    child: &mut Child,
+    description: &str,
+    is_stalled: impl Fn(Duration) -> bool,
+    progress: &CancellableJobProgress,
+) -> Result<ExitStatus> {
     let pid = i32::try_from(child.id()).context("could not convert the process ID")?;
     let (mut io_bytes, mut last_progress_at) = (0, Instant::now());
     loop {
@@ -336,8 +362,8 @@ pub fn wait_with_stall_timeout(
         }
         let reason = if progress.is_cancelled() {
             "was canceled".to_owned()
-        } else if last_progress_at.elapsed() > stall_timeout {
-            format!("stalled for {} s without reading or writing anything", stall_timeout.as_secs())
+        } else if is_stalled(last_progress_at.elapsed()) {
+            format!("stalled for {} s without reading or writing anything", last_progress_at.elapsed().as_secs())
         } else {
             std::thread::sleep(Duration::from_millis(20));
             continue;
@@ -482,6 +508,23 @@ mod tests {
         let failed =
             recover_position(&test_config(dir.path(), always), &CancellableJobProgress::default()).unwrap_err();
         assert!(failed.to_string().contains("killed repeatedly"), "{failed:#}");
+    }
+
+    #[test]
+    fn position_is_used_if_only_the_shutdown_hangs() {
+        let dir = tempfile::tempdir().unwrap();
+        let recover = |line: &str| {
+            let script = format!(
+                "#!/bin/sh\nfor a in \"$@\"; do case $a in --log-error=*) echo '{line}' >\"${{a#*=}}\";; esac; done\n\
+                 exec sleep 60\n"
+            );
+            let mut config = test_config(dir.path(), &script);
+            config.timeouts.wsrep_recover_stall = Duration::from_secs(2);
+            recover_position(&config, &CancellableJobProgress::default())
+        };
+        let found = recover("WSREP: Recovered position: 7851e18c-ebf3-11f1-ac17-33b11858d683:42").unwrap();
+        assert!(matches!(found, RecoveredPosition::Known(position) if position.seqno() == 42), "{found:?}");
+        assert!(recover("InnoDB: Starting crash recovery").unwrap_err().to_string().contains("stalled"));
     }
 
     // A supervisor that adopts a running server reads only the log lines of that run.

@@ -181,6 +181,7 @@ RSpec.describe 'Property validation', type: :rendering do
         [{ 'provider_options' => { name => true } },
          /\Aprovider_options.#{name}: must not be set: it could cause a split brain/]
       end,
+      [{ 'provider_options' => { 'cert.optimistic_pa' => 'yes' } }, /optimistic_pa: must not be set: parallel/],
       *[' pc.ignore_sb', "gcs.fc_limit\n", 'gcs'].map do |name|
         [{ 'provider_options' => { name => 1 } }, /\Aprovider_options: expected the name of a Galera option/]
       end,

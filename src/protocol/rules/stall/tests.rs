@@ -190,7 +190,7 @@ fn timeout_runs_from_the_last_progress() {
     fn overdue() -> StallSample {
         StallSample { has_committed: true, overdue_handover: Some(Unreached), ..StallSample::default() }
     }
-    let rows: [(SampleAt, _, _, _); 12] = [
+    let rows: [(SampleAt, _, _, _); 14] = [
         (|_| overdue(), TIMEOUT, Some(0), "an overdue handover"),
         (|_| overdue(), None, None, "an overdue handover, turned off"),
         (|at| StallSample { is_ddl_in_progress: at < 99, ..overdue() }, TIMEOUT, Some(99), "a handover behind DDL"),
@@ -201,6 +201,13 @@ fn timeout_runs_from_the_last_progress() {
         (|at| blocked_by(if at <= 100 { LongStatement(String::new()) } else { Unknown }), TIMEOUT, Some(115), "hangs"),
         (|_| blocked_by(DiskFault(String::new())), TIMEOUT, Some(0), "the disk has hung since the last commit"),
         (|_| StallSample { has_committed: true, ..blocked_by(DiskFull) }, TIMEOUT, Some(5), "uses its reserve"),
+        (|_| StallSample { is_ddl_in_progress: true, ..blocked_by(DiskFull) }, TIMEOUT, Some(60), "DDL fills the disk"),
+        (
+            |at| StallSample { is_ddl_in_progress: at < 9, ..blocked_by(DiskFull) },
+            TIMEOUT,
+            Some(9),
+            "the DDL has ended",
+        ),
         (|at| blocked_by(if at < 4 { DiskFull } else { RowLock }), TIMEOUT, Some(19), "it committed until then"),
         (desynced, TIMEOUT, None, "a backup or an SST on a standby"),
     ];

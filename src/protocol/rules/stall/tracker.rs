@@ -13,6 +13,9 @@ const PUBLISH_DELAY: Duration = Duration::from_secs(5);
 pub const DISK_HANG_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for which a disk can already have hung when the next test write starts and is sampled.
 const DISK_DETECTION_DELAY: Duration = Duration::from_secs(5);
+/// Time for which DDL may run on a full disk. It usually fails sooner, and the vote then removes the member. Galera takes
+/// seconds to notice an isolation, and a member that votes meanwhile wins alone and returns with the old table.
+const FULL_DISK_DDL_DELAY: Duration = Duration::from_secs(60);
 /// Time without progress after which a removed server is restarted. Its sessions have been killed, so it is deadlocked.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
 /// Minimum time that a member stays out. It doubles with each removal, because each one pauses writes.
@@ -187,6 +190,7 @@ impl StallTracker {
         }
         let timeout = match stall.cause {
             StallCause::Handover(_) => Duration::ZERO,
+            StallCause::DiskFull if sample.is_ddl_in_progress => FULL_DISK_DDL_DELAY,
             StallCause::DiskFull => PUBLISH_DELAY,
             _ => timeout.max(PUBLISH_DELAY),
         };

@@ -216,7 +216,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       wait_post_sync_done
       lab.stop(joiner)
       during_transfer_to(joiner) { fail_on_writer }
-      wait('status to name the table', 120) { status_text.match?(/MembersDiffer.*ledger\.orders/) }
+      wait('status to name the table', 120) { status_text.match?(/ledger\.orders \(other columns\)/) }
       expect(served_by('proxy/0')).to eq(writer)
       repair(joiner, from: writer)
       expect_identical_orders

@@ -98,11 +98,24 @@ module Bench
       end
       puts plan[/^ +Binlogs.*/], plan[/^ +First  .*?(?=^ +Then)/m]
       measure('Point-in-time restore, until all are Synced', client) do
+        first_write = Thread.new { time_until_writable }
         shell(member, "#{restore} --stop-the-cluster --confirm-data-loss galera")
+        add_result('Point-in-time restore, until clients are served', first_write.value)
       end
       @cluster.verify_ledger(expected)
     ensure
       client&.stop
+    end
+
+    # Returns the seconds until a proxy serves the restored data, which has a new state UUID, and accepts a write.
+    def time_until_writable
+      query = "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'"
+      old, started = @cluster.sql(query), Bench.now
+      Lab.wait('the restored cluster to accept a write', limit, pause: 0.5) do
+        result = @lab.sql_through_proxies("#{query}; UPDATE ledger.sbtest1 SET c = '' WHERE id = 1")
+        result.ok? && result.out != old
+      end
+      Bench.now - started
     end
 
     def enable_backups
@@ -133,10 +146,14 @@ module Bench
           @cluster.wait_until_settled
         end
       end
-      seconds = Bench.now - started
+      add_result(operation, Bench.now - started,
+                 [stats.longest_gap.round(1), memory.peak_mib(/galera-|-galera/),
+                  memory.peak_mib(/\Amariadb(d|-backup)/)])
+    end
+
+    def add_result(operation, seconds, details = ['', '', ''])
       @copy_seconds ||= seconds
-      @results << [operation, seconds.round, (seconds / @copy_seconds).round(1), stats.longest_gap.round(1),
-                   memory.peak_mib(/galera-|-galera/), memory.peak_mib(/\Amariadb(d|-backup)/)]
+      @results << [operation, seconds.round, (seconds / @copy_seconds).round(1), *details]
       puts "  #{@results.last.join(' | ')}"
     end
   end

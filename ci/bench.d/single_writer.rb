@@ -26,36 +26,17 @@ module Bench
       sysbench = Sysbench.new(cluster).prepare
       rows = WORKLOADS.map do |workload|
         measure = -> { sysbench.measure_throughput(Cluster::PROXY, @seconds, workload: workload) }
-        rates = Array.new(@runs) do
-          [as_plain_galera(cluster, &measure), measure.call, with_strict_reads(cluster, &measure)]
-        end
-        plain, default, strict = rates.transpose.map { |samples| Samples.new(samples) }
-        [workload, plain, default, strict, *[default, strict].map { |it| format('%.2f', it.median / plain.median) }]
+        rates = Array.new(@runs) { [measure.call, with_strict_reads(cluster, &measure)] }
+        default, strict = rates.transpose.map { |samples| Samples.new(samples) }
+        [workload, default, strict, format('%.2f', strict.median / default.median)]
       end
-      Bench.print_table(['Workload', 'Plain Galera', 'Default', 'strict_reads', 'Default / plain', 'Strict / plain'],
-                        rows)
+      Bench.print_table(%w[Workload Default strict_reads Ratio], rows)
     end
 
-    # Suspends the release's programs on the members, and uses MariaDB's default for reads. The proxies keep their
-    # writer.
-    def as_plain_galera(cluster, &block)
-      signal = lambda do |name|
-        cluster.members.each { |member| @lab.exec(member, 'pkill', "-#{name}", '-x', 'galera-(agent|start|watchdog)') }
-      end
-      signal.call('STOP')
-      with_sync_wait(cluster, 0, &block)
-    ensure
-      signal.call('CONT')
-      # The agents catch up on their polls.
-      sleep 3
-    end
-
-    def with_strict_reads(cluster, &block) = with_sync_wait(cluster, 7, &block)
-
-    def with_sync_wait(cluster, value)
+    def with_strict_reads(cluster)
       set = ->(to) { cluster.members.each { |member| cluster.sql("SET GLOBAL wsrep_sync_wait = #{to}", on: member) } }
       configured = Integer(cluster.sql('SELECT @@global.wsrep_sync_wait'))
-      set.call(value)
+      set.call(7)
       yield.tap { set.call(configured) }
     end
 

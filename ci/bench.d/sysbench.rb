@@ -13,8 +13,8 @@ module Bench
       write_tls_files
     end
 
-    def prepare
-      Lab.run!(*command(Cluster::PROXY), '--auto-inc=off', 'prepare')
+    def prepare(instance = Cluster::PROXY, **options)
+      Lab.run!(*command(instance, **options), '--auto-inc=off', 'prepare')
       self
     end
 
@@ -61,11 +61,11 @@ module Bench
       sleep RESTART_DELAY
     end
 
-    def command(instance, workload: @workload)
+    def command(instance, workload: @workload, port: 3306, threads: THREADS)
       %W[ip netns exec #{@lab.client_namespace} env --chdir=#{@tls_dir} stdbuf -oL sysbench #{workload}
-         --mysql-ssl=on --mysql-host=#{@lab.address(instance)} --mysql-db=ledger
+         --mysql-ssl=on --mysql-host=#{@lab.address(instance)} --mysql-port=#{port} --mysql-db=ledger
          --mysql-user=#{Cluster::CREDENTIALS[:user]} --mysql-password=#{Cluster::CREDENTIALS[:password]}
-         --table-size=#{@rows} --threads=#{THREADS} --rand-type=uniform]
+         --table-size=#{@rows} --threads=#{threads} --rand-type=uniform]
     end
   end
 end

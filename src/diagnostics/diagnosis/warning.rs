@@ -280,7 +280,7 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::ApplierTooSlow(member, percent) => write!(
                 f,
                 "writes waited for the appliers of {member} for {percent}% of the last two minutes. If this lasts, \
-                 use more memory, faster disks or more applier_threads"
+                 use disks that flush faster, more memory or, if many sessions write at once, more applier_threads"
             ),
             ClusterWarning::IstWindowShort(seconds) => write!(
                 f,

@@ -23,8 +23,6 @@ pub struct AgentConfig {
     /// Password of the read-only user `monitoring`.
     #[serde(default)]
     pub monitoring_password: Option<Secret>,
-    /// Whether the health check reports a donor as healthy.
-    pub available_when_donor: bool,
     /// Whether the health check reports a read-only server as healthy.
     pub available_when_read_only: bool,
     #[serde(default)]

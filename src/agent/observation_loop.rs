@@ -53,7 +53,7 @@ impl ObservationLoop {
                 .is_another_member_serving(&observation)
                 .unwrap_or_else(|| latest_poll(&self.cluster_poll).is_some_and(|poll| poll.is_peer_serving));
             let health = evaluate_health(&observation, self.policy)
-                .with_donor_grace(previous_health.as_ref(), self.policy)
+                .with_donor_grace(previous_health.as_ref())
                 .with_last_member_fallback(is_peer_serving);
             if position.0 != observation.position_status.position() {
                 position = (observation.position_status.position(), started_at);

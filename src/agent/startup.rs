@@ -35,10 +35,7 @@ pub(crate) fn start_threads(
     let maintenance = MaintenanceManager::spawn(&member_config)?;
     let (wake_observer, wakeups) = sync_channel::<()>(1);
     let (publish, snapshot) = watch::channel(None);
-    let policy = HealthPolicy {
-        available_when_donor: config.available_when_donor,
-        available_when_read_only: config.available_when_read_only,
-    };
+    let policy = HealthPolicy { available_when_donor: true, available_when_read_only: config.available_when_read_only };
     let own = snapshot.clone();
     let recent = move || own.borrow().clone().filter(|s: &Arc<ObservationSnapshot>| s.age() < MAX_OBSERVATION_AGE);
     let cluster_poll = cluster_poller::spawn_cluster_poller(member_config.clone(), policy, recent.clone())?;

@@ -191,12 +191,12 @@ impl MemberHealth {
     /// The health to report when the agent has no recent observation of its member.
     pub const UNREACHABLE: MemberHealth = MemberHealth { healthy: false, state: HealthState::Unreachable };
 
-    /// Keeps a former donor healthy while it is Joined, if it passed the `previous` check and donors may serve.
+    /// Keeps a former donor healthy while it is Joined, if it passed the `previous` check.
     ///
     /// A donor usually catches up within a second (after a backup, for example), which is not worth moving its clients.
     /// A joiner was not healthy before, so it gets no grace.
-    pub fn with_donor_grace(self, previous: Option<&MemberHealth>, policy: HealthPolicy) -> MemberHealth {
-        let was_serving = policy.available_when_donor && previous.is_some_and(|previous| previous.healthy);
+    pub fn with_donor_grace(self, previous: Option<&MemberHealth>) -> MemberHealth {
+        let was_serving = previous.is_some_and(|previous| previous.healthy);
         MemberHealth { healthy: self.healthy || was_serving && self.state == HealthState::Joined, ..self }
     }
 
@@ -238,7 +238,7 @@ impl fmt::Display for MemberHealth {
     }
 }
 
-/// Job properties that allow a donor or a read-only member to pass the health check.
+/// Whether a donor or a read-only member counts as healthy. The health check accepts a donor, but planned work does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthPolicy {
     pub available_when_donor: bool,
@@ -423,18 +423,13 @@ mod tests {
 
     #[test]
     fn donor_stays_healthy_while_catching_up() {
-        let policy = |available_when_donor| HealthPolicy { available_when_donor, available_when_read_only: false };
         let health = |healthy, state| MemberHealth { healthy, state };
-        for (before, available_when_donor, healthy) in
-            [(Some(true), true, true), (Some(true), false, false), (Some(false), true, false), (None, true, false)]
-        {
+        for (before, healthy) in [(Some(true), true), (Some(false), false), (None, false)] {
             let before = before.map(|healthy| health(healthy, HealthState::Serving { connections_exhausted: false }));
-            let now =
-                health(false, HealthState::Joined).with_donor_grace(before.as_ref(), policy(available_when_donor));
-            assert_eq!(now, health(healthy, HealthState::Joined), "{before:?} {available_when_donor}");
+            let now = health(false, HealthState::Joined).with_donor_grace(before.as_ref());
+            assert_eq!(now, health(healthy, HealthState::Joined), "{before:?}");
         }
-        let left = health(false, HealthState::Stopping)
-            .with_donor_grace(Some(&health(true, HealthState::Donor)), policy(true));
+        let left = health(false, HealthState::Stopping).with_donor_grace(Some(&health(true, HealthState::Donor)));
         assert!(!left.healthy);
     }
 

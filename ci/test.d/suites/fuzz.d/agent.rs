@@ -58,7 +58,7 @@ fn build_configs(port: u16) -> (AgentConfig, MemberConfig) {
     let dir = disk::scratch_dir();
     let agent = json!({
         "member": "/none", "listen": { "address": "127.0.0.1", "port": port }, "username": "fuzz",
-        "password": PASSWORD, "available_when_donor": true, "available_when_read_only": true, "run_dir": dir,
+        "password": PASSWORD, "available_when_read_only": true, "run_dir": dir,
         "log_dir": dir, "private_files": [], "user": "root",
     });
     (serde_json::from_value(agent).expect("parse the agent configuration"), disk::member_config(port, PASSWORD))

@@ -8,7 +8,6 @@ use anyhow::Result;
 use consistency::definitions::DefinitionMonitor;
 use consistency::store::ConsistencyStore;
 use host::config::MemberConfig;
-use protocol::rules::data_rank::data_rank;
 use protocol::rules::health::HealthPolicy;
 use tokio::sync::watch;
 
@@ -18,7 +17,7 @@ use crate::http::credentials::BasicAuthCredentials;
 use crate::maintenance::MaintenanceManager;
 use crate::observation_loop::ObservationLoop;
 use crate::observer::MemberObserver;
-use crate::serving_peer_monitors::{BetterPeerMonitor, ServingPeerMonitor};
+use crate::serving_peer_monitors::ServingPeerMonitor;
 use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
 use crate::state::AgentState;
 use crate::state::stall_status::StallStatus;
@@ -39,13 +38,7 @@ pub(crate) fn start_threads(
     let own = snapshot.clone();
     let recent = move || own.borrow().clone().filter(|s: &Arc<ObservationSnapshot>| s.age() < MAX_OBSERVATION_AGE);
     let cluster_poll = cluster_poller::spawn_cluster_poller(member_config.clone(), policy, recent.clone())?;
-    let own = recent.clone();
-    let own_rank = move || own().map(|s| data_rank(&s.observation));
-    let better_peer = BetterPeerMonitor::spawn(member_config.clone(), policy, own_rank)?;
-    let is_refusing_clients =
-        move || recent().is_some_and(|s| s.observation.out_of_rotation || s.health.state.is_write_impaired());
-    let serving_peer =
-        ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
+    let serving_peer = ServingPeerMonitor::spawn(member_config.clone(), policy, recent, wake_observer.clone())?;
     let (writer, writer_channels) = WriterHandle::new();
     scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
     let ((publish_stall, stall), disk_probe) =
@@ -54,7 +47,7 @@ pub(crate) fn start_threads(
         observer,
         policy,
         stall: stall.clone(),
-        serving_peer,
+        serving_peer: serving_peer.clone(),
         cluster_poll: Arc::clone(&cluster_poll),
         writer: writer.status.clone(),
     };
@@ -81,7 +74,7 @@ pub(crate) fn start_threads(
         stall,
         consistency,
         definitions,
-        better_peer,
+        serving_peer,
         instance_id,
         credentials,
         wake_observer,

@@ -30,7 +30,7 @@ use crate::causal_read::CausalReader;
 use crate::cluster_poller::{DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
 use crate::http::credentials::BasicAuthCredentials;
 use crate::maintenance::MaintenanceManager;
-use crate::serving_peer_monitors::BetterPeerMonitor;
+use crate::serving_peer_monitors::ServingPeerMonitor;
 use crate::snapshot::{MAX_OBSERVATION_AGE, OBSERVATION_INTERVAL, ObservationSnapshot};
 
 /// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
@@ -46,7 +46,7 @@ pub(crate) struct AgentState {
     pub(crate) stall: watch::Receiver<StallStatus>,
     pub(crate) consistency: Arc<ConsistencyStore>,
     pub(crate) definitions: Arc<DefinitionMonitor>,
-    pub(crate) better_peer: BetterPeerMonitor,
+    pub(crate) serving_peer: ServingPeerMonitor,
     pub(crate) causal_reader: CausalReader,
     pub(crate) instance_id: String,
     pub(crate) credentials: BasicAuthCredentials,
@@ -148,7 +148,7 @@ impl AgentState {
     pub(crate) fn health(&self) -> MemberHealth {
         let health = self.latest_snapshot().map_or(MemberHealth::UNREACHABLE, |snapshot| snapshot.health.clone());
         let may_be_writer = !self.member_config.single_writer || self.writer.may_be_open();
-        health.unhealthy_if_diverged(self.better_peer.is_better_peer_serving(), may_be_writer)
+        health.unhealthy_if_diverged(self.serving_peer.is_better_peer_serving(), may_be_writer)
     }
 
     /// Returns whether this member's own records put it in maintenance mode.

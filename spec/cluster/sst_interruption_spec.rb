@@ -420,7 +420,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     mark = lab.vm(2).path('/var/vcap/sys/run/mariadb/isolate-before-stop')
     pid = lab.mariadbd(2)
     start_ticks = lab.exec(2, 'cat', "/proc/#{pid}/stat").out.split(') ').last.split[19].to_i
-    File.write(mark, JSON.dump(pid: pid, start_ticks: start_ticks))
+    File.write(mark, "#{pid} #{start_ticks}\n")
     lab.sql(2, "SET GLOBAL wsrep_provider_options='pc.weight=255'")
     lab.sql(2, "SET GLOBAL wsrep_provider_options='gmcast.isolate=1'")
     lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')

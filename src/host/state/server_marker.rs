@@ -18,6 +18,11 @@ impl ServerMarker {
         ServerMarker(run_dir.join("isolated"))
     }
 
+    /// Set once a supervisor may have cut the server off from its joiners, in order to stop it.
+    pub fn isolation_before_stop(run_dir: &Path) -> ServerMarker {
+        ServerMarker(run_dir.join("isolate-before-stop"))
+    }
+
     /// Set while the server may accept writes. [`protocol::rules::writer`] explains its purpose.
     pub fn writer(run_dir: &Path) -> ServerMarker {
         ServerMarker(run_dir.join("writer"))
@@ -25,14 +30,15 @@ impl ServerMarker {
 
     /// Returns whether the marker names a running process. A marker that cannot be read counts as set.
     pub fn is_set(&self) -> bool {
-        let parse = |text: &str| {
-            let (pid, start_ticks) = text.trim().split_once(' ')?;
-            Some(ProcessId { pid: pid.parse().ok()?, start_ticks: start_ticks.parse().ok()? })
-        };
         match std::fs::read_to_string(&self.0) {
-            Ok(text) => parse(&text).is_none_or(|process| ProcessHandle::from(process).is_alive()),
+            Ok(text) => parse_process(&text).is_none_or(|process| ProcessHandle::from(process).is_alive()),
             Err(error) => error.kind() != ErrorKind::NotFound,
         }
+    }
+
+    /// Returns whether the marker can be read, and names `server`.
+    pub fn names(&self, server: ProcessId) -> bool {
+        std::fs::read_to_string(&self.0).is_ok_and(|text| parse_process(&text) == Some(server))
     }
 
     pub fn set(&self, server: ProcessId) -> Result<()> {
@@ -42,6 +48,11 @@ impl ServerMarker {
     pub fn remove(&self) -> Result<()> {
         remove_durably(&self.0)
     }
+}
+
+fn parse_process(text: &str) -> Option<ProcessId> {
+    let (pid, start_ticks) = text.trim().split_once(' ')?;
+    Some(ProcessId { pid: pid.parse().ok()?, start_ticks: start_ticks.parse().ok()? })
 }
 
 #[cfg(test)]

@@ -7,20 +7,18 @@
 //! `pc.weight` above theirs and then sets `gmcast.isolate`: it stays primary on its own, and the joiners become
 //! non-primary. An arbitrator does not count as having state: it has no data, and may be leaving at the same time.
 
-use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use galera::log_markers::{is_only_member_with_state, last_shift_has_complete_state};
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
-use host::files::{remove_durably, write_atomically};
 use host::log;
+use host::state::server_marker::ServerMarker;
 use protocol::rules::leave::should_isolate_before_stop;
 use protocol::supervisor::event::{FinalProbeStep, ServerEvent};
 use protocol::supervisor::stopping::ISOLATION_TIMEOUT;
 use protocol::types::observation::SqlProbe;
-use protocol::types::server_process::ProcessId;
 
 use super::server_handle::ServerHandle;
 
@@ -90,16 +88,12 @@ fn isolate_with_retries(server: &ServerHandle, deadline: Instant, arbitrators: u
 /// Raises `pc.weight` and sets `gmcast.isolate`. Returns false, with the weight restored, if another member has
 /// received its state in the meantime.
 fn try_isolate(server: &ServerHandle, arbitrators: u32) -> mysql::Result<bool> {
-    let marker = isolation_marker_path(&server.config.paths.run_dir);
+    let marker = ServerMarker::isolation_before_stop(&server.config.paths.run_dir);
     // A failure is not fatal: the marker only matters to a later supervisor that adopts this process.
     let warn_on_error = |result: Result<()>| {
         result.unwrap_or_else(|e| log::warn("leave.marker_write_failed", &[("reason", &format!("{e:#}"))]))
     };
-    warn_on_error(
-        serde_json::to_vec(&server.process.process_id())
-            .map_err(Into::into)
-            .and_then(|json| write_atomically(&marker, &json, 0o640)),
-    );
+    warn_on_error(marker.set(server.process.process_id()));
     server.set_provider_option(MAX_PC_WEIGHT)?;
     // Check again: a joiner may have completed its state transfer in the meantime.
     let only_copy = is_only_member_with_state(&server.read_error_log(), arbitrators);
@@ -108,7 +102,7 @@ fn try_isolate(server: &ServerHandle, arbitrators: u32) -> mysql::Result<bool> {
         return Ok(true);
     }
     server.set_provider_option(DEFAULT_PC_WEIGHT)?;
-    warn_on_error(remove_durably(&marker));
+    warn_on_error(marker.remove());
     Ok(false)
 }
 
@@ -122,14 +116,4 @@ fn should_isolate(server: &ServerHandle, only_copy: Option<bool>) -> bool {
 /// Returns the number of arbitrators in the current view, or 0 if that is unknown.
 fn arbitrator_count(wsrep: Option<&WsrepStatus>) -> u32 {
     wsrep.filter(|w| w.is_address_list_current()).map_or(0, WsrepStatus::arbitrator_count)
-}
-
-/// Returns true if a previous supervisor isolated this `mariadbd` for a shutdown and died before stopping it.
-pub(super) fn was_isolated_for_shutdown(run_dir: &Path, process: ProcessId) -> bool {
-    let contents = std::fs::read(isolation_marker_path(run_dir)).ok();
-    contents.and_then(|marker| serde_json::from_slice::<ProcessId>(&marker).ok()) == Some(process)
-}
-
-fn isolation_marker_path(run_dir: &Path) -> PathBuf {
-    run_dir.join("isolate-before-stop")
 }

@@ -8,6 +8,7 @@ use host::files::disk_usage::observe_disk_space;
 use host::mariadbd::datadir::{DataDir, RESTORE_DIR_SUFFIX};
 use host::net::ports;
 use host::observe::observe_files_and_processes;
+use host::state::server_marker::ServerMarker;
 use host::state::state_store::StateStore;
 use host::{clock, log, mariadbd, processes};
 use protocol::supervisor::event::{LocalSnapshot, PollSnapshot, ServerSample, StoredMemberState, UnsupervisedServer};
@@ -15,7 +16,6 @@ use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPollResult, SupervisorStatus};
 
 use super::SupervisorExecutor;
-use super::isolate_before_stop::was_isolated_for_shutdown;
 use super::server_handle::ServerHandle;
 
 pub(super) fn load_member_state(store: &StateStore) -> StoredMemberState {
@@ -98,7 +98,7 @@ impl SupervisorExecutor {
             processes::find_mariadbd(&config.mariadb.defaults_file).filter(|(_, p)| !p.is_offline_run)?;
         let error_log = mariadbd::read_error_log_from(config, mariadbd::error_log_offset_of_run(config, process.pid));
         Some(UnsupervisedServer {
-            is_isolated: was_isolated_for_shutdown(&config.paths.run_dir, process.id()),
+            is_isolated: ServerMarker::isolation_before_stop(&config.paths.run_dir).names(process.id()),
             requests_transfer: is_state_transfer_required(&error_log),
             process,
         })

@@ -4,10 +4,13 @@
 
 use std::fmt::{Display, Write as _};
 use std::io::Write as _;
+use std::path::Path;
 use std::sync::{Mutex, OnceLock};
 use std::time::SystemTime;
 
 use protocol::log_event::{LogEvent, LogLevel};
+
+use crate::files::open_log_file;
 
 static INSTANCE: OnceLock<String> = OnceLock::new();
 static POSITION: Mutex<Option<String>> = Mutex::new(None);
@@ -41,6 +44,15 @@ pub fn write(log_event: &LogEvent) {
     let Some(level) = log_event.level else { return };
     let fields: Vec<_> = log_event.fields.iter().map(|(key, value)| (*key, value as &dyn Display)).collect();
     event(level, log_event.name, &fields);
+}
+
+/// Writes a line to `drain.log` in `log_dir`, and to stderr. BOSH keeps a drain script's output only in its agent's log.
+pub fn write_drain_log(log_dir: &Path, instance: &str, message: impl Display) {
+    let (path, line) = (log_dir.join("drain.log"), format!("{} {instance} {message}\n", now_rfc3339()));
+    eprint!("{line}");
+    if let Err(error) = open_log_file(&path).and_then(|mut file| Ok(file.write_all(line.as_bytes())?)) {
+        eprintln!("could not write {}: {error:#}", path.display());
+    }
 }
 
 /// Formats an event as a log line with the current time, for writing somewhere other than stderr.

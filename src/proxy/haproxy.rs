@@ -3,13 +3,12 @@
 //! HAProxy runs in master-worker mode: the master keeps its PID across reloads, and the workers exit with it unless
 //! they hang.
 
-use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use host::files::open_log_file;
 use host::net::unix_connect::connect_with_timeout;
 use host::processes::child_command::external_command;
 use host::processes::{ProcessHandle, find_top_level_process};
@@ -48,20 +47,14 @@ pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
         .arg(&config.haproxy_config)
         .current_dir("/")
         .stdin(Stdio::null())
-        .stdout(open_log_file(config, "haproxy.log")?)
-        .stderr(open_log_file(config, "haproxy.err.log")?)
+        .stdout(open_log_file(&config.log_dir.join("haproxy.log"))?)
+        .stderr(open_log_file(&config.log_dir.join("haproxy.err.log"))?)
         .spawn()
         .with_context(|| format!("could not start {}", config.program.display()))?;
     i32::try_from(child.id())
         .ok()
         .and_then(ProcessHandle::from_pid)
         .context("HAProxy exited immediately; see haproxy.err.log")
-}
-
-fn open_log_file(config: &ProxyConfig, name: &str) -> Result<File> {
-    let path = config.log_dir.join(name);
-    let file = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
-    file.with_context(|| format!("could not open log {}", path.display()))
 }
 
 /// Sends a command to the current worker's admin socket and returns the response.

@@ -1,20 +1,20 @@
 //! Commands that BOSH and operators run against a running proxy: drain, reload, wait for startup, and health check.
 
 use std::fmt::Display;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::os::unix::fs::OpenOptionsExt;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use host::log;
+use host::mariadbd::wait_for_exit;
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::Signal;
 
 use super::config::ProxyConfig;
 use super::haproxy;
-use super::supervisor::{stop_haproxy, wait_for_exit};
+use super::supervisor::stop_haproxy;
 
 /// Extra time that HAProxy gets to exit beyond its `hard-stop-after`, which is set to `drain.timeout`.
 const HARD_STOP_MARGIN: Duration = Duration::from_secs(5);
@@ -38,7 +38,7 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
     }
     write_drain_log(config, "refusing new clients; existing connections stay open");
     master.send_signal(Signal::SIGUSR1)?;
-    if !wait_for_exit(master, config.timeouts.drain + HARD_STOP_MARGIN) {
+    if wait_for_exit(master, config.timeouts.drain + HARD_STOP_MARGIN).is_err() {
         write_drain_log(config, "HAProxy did not exit within the drain timeout; stopping it");
         stop_haproxy(master)?;
     }
@@ -141,13 +141,6 @@ fn fetch_health_page(port: u16) -> Option<String> {
     response.rsplit("\r\n\r\n").next().map(str::to_owned)
 }
 
-/// Writes a line to `drain.log` and to stderr. The file is needed because BOSH keeps stderr only in its agent's log.
 pub fn write_drain_log(config: &ProxyConfig, message: impl Display) {
-    let line = format!("{} {} {message}\n", log::now_rfc3339(), config.instance);
-    eprint!("{line}");
-    let path = config.log_dir.join("drain.log");
-    let opened = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
-    if let Err(e) = opened.and_then(|mut file| file.write_all(line.as_bytes())) {
-        eprintln!("could not write {}: {e}", path.display());
-    }
+    log::write_drain_log(&config.log_dir, &config.instance, message);
 }

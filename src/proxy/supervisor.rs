@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result};
 use host::log;
+use host::mariadbd::wait_for_exit;
 use host::net::cert_reload::CertificateWatcher;
 use host::processes::ProcessHandle;
 use host::program::{signals, watchdog};
@@ -88,7 +89,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
 pub fn stop_haproxy(master: ProcessHandle) -> Result<ProgramExit> {
     log::info("proxy.stopping", &[("pid", &master.pid)]);
     master.send_signal(Signal::SIGTERM)?;
-    if !wait_for_exit(master, STOP_TIMEOUT) {
+    if wait_for_exit(master, STOP_TIMEOUT).is_err() {
         log::warn("proxy.killed", &[("pid", &master.pid), ("after_seconds", &STOP_TIMEOUT.as_secs())]);
         kill_haproxy(master)?;
     }
@@ -100,24 +101,7 @@ fn kill_haproxy(master: ProcessHandle) -> Result<()> {
     let mut processes = master.children();
     processes.push(master);
     processes.iter().try_for_each(|process| process.send_signal(Signal::SIGKILL))?;
-    for process in processes {
-        if !wait_for_exit(process, STOP_TIMEOUT) {
-            bail!("HAProxy (process {}) did not exit, even after SIGKILL", process.pid);
-        }
-    }
-    Ok(())
-}
-
-/// Waits for `process` to exit. Returns `false` on timeout.
-pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
-    let started_at = Instant::now();
-    while process.is_alive() {
-        if started_at.elapsed() > timeout {
-            return false;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    true
+    processes.into_iter().try_for_each(|process| wait_for_exit(process, STOP_TIMEOUT)).context("could not kill HAProxy")
 }
 
 struct WatchedMember {

@@ -1,7 +1,5 @@
 //! Starts and stops `garbd`, and derives its state from its log.
 
-use std::fs::OpenOptions;
-use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
@@ -10,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use galera::garbd_log::{GarbdComponent, find_fatal_error};
 use galera::log_markers::{is_only_member_with_state, last_shift_has_complete_state};
-use host::files::read_tail;
+use host::files::{open_log_file, read_tail};
 use host::mariadbd::wait_for_exit;
 use host::net::ports::listening_tcp_ports;
 use host::processes::child_command::external_command;
@@ -67,8 +65,7 @@ impl GarbdProcess {
     /// Starts garbd and has it join the Galera group named `group`.
     pub fn start(config: &ArbitratorConfig, group: &str) -> Result<GarbdProcess> {
         let path = garbd_log_path(config);
-        let log = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
-        let log = log.with_context(|| format!("could not open {}", path.display()))?;
+        let log = open_log_file(&path)?;
         let start_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
         let members = config.cluster.members.iter().map(|m| format!("{}:{}", m.address, config.garbd.galera_port));
         let child = external_command(&config.garbd.program)

@@ -5,6 +5,7 @@ pub mod safe_path;
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -19,6 +20,12 @@ pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String>
     let mut bytes = Vec::new();
     file.take(max_bytes).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Opens a log for appending, and creates it if it is missing.
+pub fn open_log_file(path: &Path) -> Result<File> {
+    let file = File::options().create(true).append(true).mode(0o640).open(path);
+    file.with_context(|| format!("could not open {}", path.display()))
 }
 
 /// Enlarges a pipe's buffer so that its reader and writer can work concurrently. Failure only costs speed and is

@@ -1,7 +1,5 @@
 //! MariaDB version changes: checks before the server starts, and running `mariadb-upgrade` on the system tables.
 
-use std::fs::{File, OpenOptions};
-use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,6 +12,7 @@ use nix::unistd::Pid;
 
 use super::datadir::DataDir;
 use crate::config::MemberConfig;
+use crate::files::open_log_file;
 use crate::mariadbd::read_server_version;
 use crate::processes::child_command::mariadb_command;
 use crate::sql::heartbeat::HEARTBEAT_DATABASE;
@@ -204,9 +203,4 @@ fn kill_and_restore_log_settings(child: &mut Child, config: &MemberConfig, log_s
             &[("logs", &format!("{log_settings:?}")), ("reason", &sql::to_readable_error(e))],
         );
     }
-}
-
-fn open_log_file(path: &std::path::Path) -> Result<File> {
-    let file = OpenOptions::new().create(true).append(true).mode(0o640).open(path);
-    file.with_context(|| format!("could not open {}", path.display()))
 }

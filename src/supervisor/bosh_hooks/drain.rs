@@ -2,12 +2,9 @@
 //! within `timeouts.drain`.
 
 use std::fmt::Display;
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use host::agent_api::client::AgentClient;
 use host::agent_api::switchover::{self, ClientDrain};
 use host::config::MemberConfig;
@@ -29,8 +26,6 @@ use super::leave_gate::LeaveGate;
 use super::leave_refusal::leave_refusal_message;
 use crate::daemon::announce_departure;
 
-/// Name of drain's own log file in the log directory. Needed because BOSH does not show a drain script's output.
-const DRAIN_LOG_FILE: &str = "drain.log";
 /// Part of the drain timeout that is reserved for SIGKILL and for confirming that the processes have exited.
 const KILL_MARGIN: Duration = Duration::from_secs(10);
 
@@ -227,19 +222,6 @@ fn read_grastate_summary(config: &MemberConfig) -> String {
     }
 }
 
-/// Writes a line to `drain.log` and to stderr, which ends up only in the BOSH agent's own log.
 fn write_drain_log(config: &MemberConfig, message: impl Display) {
-    let line = format!("{} {} {message}\n", log::now_rfc3339(), config.instance);
-    eprint!("{line}");
-    let path = config.paths.log_dir.join(DRAIN_LOG_FILE);
-    let written = OpenOptions::new()
-        .create(true)
-        .append(true)
-        .mode(0o640)
-        .open(&path)
-        .and_then(|mut file| file.write_all(line.as_bytes()))
-        .with_context(|| format!("could not write {}", path.display()));
-    if let Err(e) = written {
-        eprintln!("{e:#}");
-    }
+    log::write_drain_log(&config.paths.log_dir, &config.instance, message);
 }

@@ -205,7 +205,8 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     end
 
     it 'exits with 2 for an unknown argument' do
-      expect(start('--config', 'x', '--no-such-thing').status).to eq(2)
+      result = start('--config', '/var/vcap/jobs/mariadb/config/member.yml', '--no-such-thing')
+      expect([result.status, result.err]).to match([2, a_string_including('--no-such-thing')])
     end
 
     it 'prints nothing on stdout when drain fails, because BOSH takes an integer there as success', :gate do

@@ -39,6 +39,9 @@ impl Supervisor {
         let is_donor = server.has_local_state(WsrepLocalState::Donor)
             || server.donor_watchdog.has_transfer() && server.non_primary_wsrep().is_none();
         let is_catching_up = server.is_starting() || server.has_local_state(WsrepLocalState::Joined);
+        if !is_catching_up {
+            server.startup_watchdog.reset(self.now);
+        }
         // A sample reads the error log and `/proc`, so take none from a server that no watchdog applies to.
         let may_be_aborted = server.disconnected_since.is_some()
             || server.isolated_for_shutdown
@@ -82,7 +85,7 @@ impl Supervisor {
             server.startup_watchdog.record_sample(startup_sample, self.now);
             self.persist_incoming_transfer(&sample.local);
         } else if server.has_local_state(WsrepLocalState::Joined) {
-            server.startup_watchdog.record_applied_seqno(work_done);
+            server.startup_watchdog.record_applied_seqno(work_done, self.now);
         }
     }
 

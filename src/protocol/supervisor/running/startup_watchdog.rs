@@ -210,6 +210,12 @@ impl StartupWatchdog {
         }
     }
 
+    /// Starts all timers again. A server that has served can become a joiner, and its time in service is not a stall.
+    pub fn reset(&mut self, now: Instant) {
+        let last_sample = StartupSample { logged_primary: self.logged_primary(), ..StartupSample::default() };
+        *self = StartupWatchdog { last_sample, progress_count: self.progress_count, ..StartupWatchdog::new(now) };
+    }
+
     /// Updates the progress counter and stall timers from a new sample.
     pub fn record_sample(&mut self, sample: StartupSample, now: Instant) {
         // Keep the earlier values if the log no longer has them, for example after it was truncated.
@@ -269,7 +275,9 @@ impl StartupWatchdog {
     }
 
     /// Counts progress while the member applies the write sets that were committed during its state transfer.
-    pub fn record_applied_seqno(&mut self, applied: u64) {
+    pub fn record_applied_seqno(&mut self, applied: u64, now: Instant) {
+        // Catching up has no timeout, and can be followed by another IST.
+        self.last_progress_at = now;
         self.progress_count += u64::from(applied != self.last_sample.work_done);
         self.last_sample.work_done = applied;
     }

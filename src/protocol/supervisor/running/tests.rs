@@ -561,7 +561,7 @@ fn startup_evidence_survives_log_rotation() {
 fn catch_up_counts_as_progress_only_while_seqno_advances() {
     let mut watchdog = StartupWatchdog::new(instant_at_secs(0));
     for (applied, progress_count) in [(5, 1), (5, 1), (9, 2)] {
-        watchdog.record_applied_seqno(applied);
+        watchdog.record_applied_seqno(applied, instant_at_secs(0));
         assert_eq!(watchdog.progress_count, progress_count);
     }
 }

@@ -57,6 +57,16 @@ fn only_substantial_disk_io_counts_as_progress() {
 }
 
 #[test]
+fn time_in_service_does_not_count_as_a_stall_of_the_next_join() {
+    let mut vm = TestExecutor::synced();
+    vm.at(3600).tick();
+    vm.sample.is_ist_port_open = true;
+    vm.probe(wsrep_in(WsrepClusterStatus::Primary, WsrepLocalState::Joining));
+    let aborted_at = (3601..5000).find(|second| vm.at(*second).tick().contains("RunFinalProbe"));
+    assert_eq!(aborted_at, Some(4201));
+}
+
+#[test]
 fn incoming_sst_is_recorded_and_shown_once_it_has_a_donor() {
     let mut vm = TestExecutor::joining();
     vm.sample.received_bytes = Some(2 << 20);

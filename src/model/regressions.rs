@@ -349,21 +349,23 @@ fn stale_departure_does_not_hide_a_member() {
 fn pc_recovery_checks_for_removed_members() {
     let with_two_members =
         |o: Observation| o.with(|o| o.member.expected_members = vec!["mysql/0".into(), "mysql/1".into()]);
-    let observation_of = |n| {
-        with_two_members(with_last_members(down_member(n, 90).with_saved_view(saved_view(n, 9, &[0, 1])), &[0, 1, 2]))
+    let cluster = cluster_without("mysql/2");
+    let decide = |last_members: &[u32]| {
+        let [own, other] = [0, 1].map(|n| {
+            with_two_members(with_last_members(
+                down_member(n, 90).with_saved_view(saved_view(n, 9, &[0, 1])),
+                last_members,
+            ))
+        });
+        let peers = [reachable(own.clone()), reachable(other)];
+        let proof = find_automatic_proof(&BootstrapEvidence::new(&cluster, &peers, FenceCheck::AssumeFenced));
+        (proof, check_pc_recovery(&cluster, &own, &peers[1..]))
     };
-    assert!(
-        find_automatic_proof(&BootstrapEvidence::new(
-            &cluster_without("mysql/2"),
-            &[reachable(observation_of(0)), reachable(observation_of(1))],
-            FenceCheck::AssumeFenced
-        ))
-        .is_err()
-    );
-    assert!(matches!(
-        check_pc_recovery(&cluster_without("mysql/2"), &observation_of(0), &[reachable(observation_of(1))]),
-        PcRecoveryDecision::Blocked(_)
-    ));
+    let (proof, pc_recovery) = decide(&[0, 1, 2]);
+    assert!(proof.as_ref().is_err_and(|refusal| refusal.to_string().contains("mysql/2")), "{proof:?}");
+    assert!(matches!(&pc_recovery, PcRecoveryDecision::Blocked(why) if why.to_string().contains("mysql/2")));
+    let (proof, pc_recovery) = decide(&[0, 1]);
+    assert!(proof.is_ok() && !matches!(pc_recovery, PcRecoveryDecision::Blocked(_)), "{proof:?} {pc_recovery:?}");
 }
 
 // Covers: A5

@@ -82,6 +82,9 @@ impl SimWorld {
             StartMode::Join | StartMode::PcRecovery => {
                 self.choose_gcomm_uuid(i);
                 let node = &mut self.nodes[i];
+                // Galera takes the UUID from the saved view, but with a new incarnation number. The model has none, so
+                // the recorded UUID changes instead.
+                node.member_state.origin.recorded_gcomm_uuid.iter_mut().for_each(|uuid| *uuid = Uuid::NIL);
                 node.group.view_seq = node.saved_view.as_ref().map_or(0, |view| view.seq);
                 node.server = SimServerState::PcRecovering;
                 self.merge_components();

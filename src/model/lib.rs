@@ -163,6 +163,7 @@ const START_POSITION_IS_CORRECT: &str = "the start position matches the data";
 const START_FILES_ARE_CORRECT: &str = "Galera's state files match the start mode";
 const DECISIONS_FOLLOW_FENCE: &str = "decisions use only observations taken after fencing";
 const NO_AUTO_START_IN_MAINTENANCE: &str = "nothing starts automatically in maintenance mode";
+const INSPECTION_IS_REPEATABLE: &str = "a second inspection of unchanged files changes nothing";
 const PRIMARY_AFTER_POWER_LOSS: &str = "a primary component forms after a power loss";
 
 /// A `stateright` model: a set of rules and the initial state to explore from.
@@ -226,6 +227,10 @@ impl Model for ProtocolModel {
             // Covers: H1
             Property::always(NO_AUTO_START_IN_MAINTENANCE, |_: &ProtocolModel, world: &SimWorld| {
                 !world.auto_started_in_maintenance
+            }),
+            // A deploy or a crash can restart the supervisor at any time.
+            Property::always(INSPECTION_IS_REPEATABLE, |_: &ProtocolModel, world: &SimWorld| {
+                !world.second_inspection_differed
             }),
             Property::sometimes(PRIMARY_AFTER_POWER_LOSS, |_: &ProtocolModel, world: &SimWorld| {
                 world.power_lost && !world.primary_components().is_empty()

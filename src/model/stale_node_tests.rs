@@ -109,3 +109,16 @@ fn position_of_a_stopping_server_is_not_its_start_position() {
     };
     assert_loses_commits(trusting, takes_silent_server_for_stopped);
 }
+
+// The last three steps come between two probes of mysql/1, which therefore records neither view.
+// Covers: T2
+#[test]
+fn view_after_an_unobserved_pc_recovery_stays_explained() {
+    let pair = world_after(SimWorld::healthy(3, 0, 0), &[BoshStop(2)]);
+    let crash = BackToBack(Box::new([power_off(0), power_off(1)]));
+    let recovering = world_after(pair, &[crash, Boot(0), Boot(1), Boot(2), DecideStart(0)]);
+    let unobserved = BackToBack(Box::new([DecideStart(1), BackToBack(Box::new([BoshStop(0), power_off(1)]))]));
+    let restarted = world_after(recovering, &[unobserved, Boot(1)]);
+    assert_eq!(restarted.nodes[1].saved_view.as_ref().map(|view| view.members.len()), Some(1));
+    assert_no_violation(restarted);
+}

@@ -18,6 +18,7 @@ use protocol::supervisor::transitions::{
     Effect, EpochStamp, JoinProgressSample, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, Transitions,
 };
 use protocol::types::observation::{Observation, StartMode};
+use protocol::types::position_status::PositionStatus;
 
 use crate::effect_order_check::swap_effects;
 use crate::observe::{self, cached_observation, datadir_fingerprint, grastate_file, inspect_datadir};
@@ -202,15 +203,21 @@ impl SimWorld {
         if self.nodes[i].server != SimServerState::Down || self.nodes[i].vm != SimVmState::Up {
             return;
         }
-        let inspection = inspect_datadir(&self.nodes[i]);
-        let effects = self.transitions(i).on_position_recovered(
-            &inspection,
-            &observe::gvwstate_file(&self.nodes[i]),
-            self.epoch_stamp(),
-        );
+        let (position_status, effects) = self.inspect(i);
         if self.execute_effects(i, effects) {
-            self.nodes[i].position_status = inspection.position_status;
+            let (second_status, second_effects) = self.inspect(i);
+            // A mutation can skip the write.
+            let is_saved = self.mutation != Some(SupervisorMutation::SkipSaveState);
+            self.second_inspection_differed |=
+                is_saved && (second_status != position_status || !second_effects.is_empty());
+            self.nodes[i].position_status = position_status;
         }
+    }
+
+    fn inspect(&self, i: usize) -> (PositionStatus, Vec<Effect>) {
+        let (inspection, saved_view) = (inspect_datadir(&self.nodes[i]), observe::gvwstate_file(&self.nodes[i]));
+        let effects = self.transitions(i).on_position_recovered(&inspection, &saved_view, self.epoch_stamp());
+        (inspection.position_status, effects)
     }
 
     /// Lets the supervisor of member `i` probe its running server and act on the result.

@@ -310,6 +310,8 @@ pub struct SimWorld {
     pub decided_on_unfenced_data: bool,
     /// Whether Galera was started with a `grastate.dat` or `gvwstate.dat` that defeats the intended start mode.
     pub wrong_start_files: bool,
+    /// Whether a second inspection of unchanged files would have changed a member's state or position.
+    pub second_inspection_differed: bool,
     pub disk_lost: bool,
     pub power_lost: bool,
     /// Whether maintenance mode is on, and persisted, on every member.
@@ -485,6 +487,7 @@ impl SimWorld {
             wrong_start_position: false,
             decided_on_unfenced_data: false,
             wrong_start_files: false,
+            second_inspection_differed: false,
             disk_lost: false,
             power_lost: false,
             maintenance_on: false,

@@ -92,6 +92,14 @@ impl MemberState {
         }
     }
 
+    /// Records that `view` follows from the bootstrap or PC recovery that the supervisor has started. Only the progress of
+    /// that start explains the view so far, and [`Self::resolve_pending_epoch`] resets it.
+    pub fn record_view_of_own_start(&mut self, view: &SavedView) {
+        if self.bootstrap.progress.is_started() && !self.stems_from_unrecorded_bootstrap(view) {
+            self.0.origin.recorded_view = Some(view.id());
+        }
+    }
+
     /// Commits or drops the pending epoch after `mariadbd` has exited. Also ends a PC recovery attempt.
     ///
     /// If the bootstrap was started, the epoch is committed, because the member may have been primary between two

@@ -291,6 +291,9 @@ impl<'a> Transitions<'a> {
             if inspection.last_run.bootstrapped && inspection.unrecorded_bootstrap.is_none() {
                 state.mark_pid_recorded(inspection.last_run.pid);
             }
+            if let (Some(view), None) = (saved_view.content(), inspection.unrecorded_bootstrap) {
+                state.record_view_of_own_start(view);
+            }
             state.resolve_pending_epoch(saved_view.content());
         });
         // The view of the supervisor's own PC recovery has just been recorded, and is not a manual bootstrap.

@@ -282,4 +282,14 @@ RSpec.describe 'the agent API without proxies', type: :cluster do
     lab.sql(0, 'SET GLOBAL read_only=OFF')
     wait('the health check to report synced') { http(0, '/', auth: false) == [200, 'synced'] }
   end
+
+  it 'is restarted if its observer hangs' do
+    file, server = '/var/vcap/store/mariadb/data/gvwstate.dat', lab.mariadbd(0)
+    # Opening a pipe blocks until it has a writer.
+    lab.exec(0, 'sh', '-c', "mv #{file} #{file}.moved && mkfifo -m 644 #{file}")
+    wait('the watchdog', 100) { log(0, Lab::LogTail::AGENT).match?(/watchdog\.killed.*thread=observer/) }
+    lab.exec(0, 'sh', '-c', "exec 3<>#{file}; mv #{file}.moved #{file}")
+    wait('the health check to report synced') { http(0, '/', auth: false) == [200, 'synced'] }
+    expect(lab.mariadbd(0)).to eq(server)
+  end
 end

@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use galera::position::Position;
 use host::log;
 use host::mariadbd::eviction::clear_completed_eviction;
+use host::program::watchdog;
 use protocol::log_event::LogLevel;
 use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
 use protocol::types::writer::WriterStatus;
@@ -19,6 +20,9 @@ use super::serving_peer_monitors::ServingPeerMonitor;
 use crate::observer::MemberObserver;
 use crate::snapshot::{OBSERVATION_INTERVAL, ObservationSnapshot};
 use crate::state::stall_status::StallStatus;
+
+/// Time after which an observation counts as hung. Each of its queries and requests has a timeout of a few seconds.
+const HANG_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Observes the local member every second, or sooner on request, and publishes the result with the member's health.
 pub(crate) struct ObservationLoop {
@@ -36,6 +40,7 @@ impl ObservationLoop {
         let mut previous_health = None;
         let mut position: (Option<Position>, Instant) = (None, Instant::now());
         loop {
+            watchdog::heartbeat("observer", HANG_TIMEOUT);
             let started_at = Instant::now();
             let mut observation = self.observer.observe();
             // A joiner polls its peers first, so it finds their evict lists already cleared.

@@ -49,6 +49,19 @@ RSpec.describe 'a deploy that replaces or renames members', type: :cluster do
     expect(ctl(0, 'status').text).not_to match(/maintenance/i)
   end
 
+  # The resurrector cannot recreate the last VM while this hook runs.
+  it 'ends post-deploy soon if the cluster is down and waits for a lost VM' do
+    write(0, 'before the loss')
+    lab.power_off(*lab.members)
+    *returned, lost = lab.members
+    lab.power_on(*returned)
+    returned.each { |member| wait_phase(member, 'waiting') }
+    expect { lab.agent(0).run_script('post-deploy') }.to raise_error(Lab::Error, /VM does not answer.*#{lost}/m)
+    lab.power_on(lost)
+    wait_healthy
+    expect_nothing_lost
+  end
+
   # Follows the same section, for a deploy that also removes all other members.
   it 'scales down to one member while another is lost' do
     lab.power_off(lost = lab.members.last)

@@ -21,8 +21,8 @@ use crate::coordinator::check_write_replicates;
 /// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
 /// all of them. Fails if no member makes progress for `timeouts.post_deploy`.
 ///
-/// BOSH also runs this hook after `bosh cck`, while it holds the deployment's lock. So if only VMs that do not answer at
-/// all are missing, it fails after `timeouts.drain_unhealthy_peer`.
+/// BOSH also runs this hook for `bosh cck` and the resurrector, and holds the deployment's lock meanwhile. No other VM can
+/// be recreated until the hook ends, so it waits for a lost one only for `timeouts.drain_unhealthy_peer`.
 pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
     let (mut progress, mut logger) = (ClusterJoinProgressTracker::new(), ThrottledWaitLogger::new());
     let (client, mut lost_since) = (AgentClient::from_config(config), None::<Instant>);
@@ -42,19 +42,22 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
         }
         progress.on_poll(peers.iter().filter_map(PeerStatus::observation));
         let is_gone = |name: &str| peers.iter().any(|peer| peer.member.name == name && peer.is_vm_silent());
+        let answering = peers.iter().filter(|peer| peer.observation().is_some_and(|o| o.wsrep.is_some())).count();
+        let misses_vm = in_view <= answering && peer_summary.unreachable.iter().any(|(name, _)| is_gone(name));
+        lost_since = misses_vm.then(|| lost_since.unwrap_or_else(Instant::now));
         let awaits_only_lost_vms = is_serving
-            && in_view <= peer_summary.serving.len() + 1
             && peer_summary.joining.is_empty()
             && peer_summary.unhealthy.is_empty()
             && peer_summary.unreachable.iter().all(|(name, _)| is_gone(name));
-        lost_since = awaits_only_lost_vms.then(|| lost_since.unwrap_or_else(Instant::now));
-        let has_lost_vm = lost_since.is_some_and(|since| since.elapsed() >= config.timeouts.drain_unhealthy_peer);
+        let timeout = config.timeouts.drain_unhealthy_peer;
+        let is_waiting_in_vain = awaits_only_lost_vms || progress.stalled_for() >= timeout;
+        let has_lost_vm = is_waiting_in_vain && lost_since.is_some_and(|since| since.elapsed() >= timeout);
         if has_lost_vm || progress.stalled_for() >= config.timeouts.post_deploy {
             let diagnosis = diagnose(&config.cluster, &peers);
             print_line!("{}\n{diagnosis}", member_table::render_member_table(&peers));
             ensure!(
                 !has_lost_vm,
-                "the cluster runs without a member whose VM does not answer; {peer_summary}. If the VM is gone, recreate it with `bosh cck`"
+                "the cluster lacks a member whose VM does not answer; {peer_summary}. If the VM is gone, recreate it with `bosh cck`"
             );
             bail!(
                 "the cluster is incomplete and no member has made progress for {} s: {}",

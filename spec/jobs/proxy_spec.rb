@@ -13,6 +13,12 @@ RSpec.describe 'job proxy', type: :rendering do
     JSON.parse(render('proxy', 'config/galera-proxy.yml', properties: properties, index: 0, **options))
   end
 
+  it 'drains without waiting if no other proxy could take the clients' do
+    timeouts = ->(count) { galera_proxy(links: links.merge('proxy' => proxy_link(count)))['timeouts'] }
+    expect(timeouts.call(1)).to include('drain_delay' => '0s', 'drain' => '0s')
+    expect(timeouts.call(2)).to include('drain_delay' => '30s', 'drain' => '30s')
+  end
+
   # Generates certificates once for all examples, in the same way as the lab.
   before(:context) do
     @directory = Dir.mktmpdir

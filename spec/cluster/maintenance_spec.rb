@@ -278,22 +278,12 @@ RSpec.describe 'maintenance mode', type: :cluster do
       switch_off
     end
 
-    # Covers: H9
-    it 'ends automatically after it expires, but only once the cluster is healthy' do
-      lab.stop(2)
-      lab.monit(2, 'start', 'galera-agent')
-      wait('the agent of mysql/2') { observation(2).any? }
+    it 'warns after its planned end, and stays on' do
       switch_on('--for', '3s')
       wait('status to report the expiry') { status.include?('warning MaintenanceExpired:') }
-      expect_no_start(2) do
-        lab.monit(2, 'start', 'mariadb')
-        wait_detail('mysql/2', /maintenance of the whole cluster is on/)
-      end
-      expect(maintenance_states(0)['cluster']).to eq('on'), 'maintenance ended while a member was down'
-      maintenance('start', 'mysql/2', '--reason', 'done')
-      wait_healthy
-      wait('maintenance to end automatically') { lab.members.all? { |i| maintenance_states(i)['cluster'] == 'off' } }
-      expect(maintenance('status').out).to include('is off, by expiry (healthy, no action pending)')
+      wait('the reminder') { log(0, Lab::LogTail::AGENT).include?('maintenance.expired') }
+      expect(lab.members.map { |i| maintenance_states(i)['cluster'] }).to all(eq('on'))
+      switch_off
     end
 
     # Covers: H3

@@ -1,11 +1,11 @@
 //! This member's maintenance mode records. Operators write them through the API, and agents copy newer records from
-//! each other. An expired maintenance ends automatically once the cluster is healthy.
+//! each other.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use diagnostics::maintenance_exit::end_expired_maintenance_and_prune_operations;
+use diagnostics::maintenance_exit::prune_unfinished_operations;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::MaintenanceUpdateBody;
 use host::clock::unix_time_secs;
@@ -22,7 +22,7 @@ const PEER_POLL_INTERVAL: Duration = Duration::from_secs(4);
 /// Interval between `maintenance.expired` warnings while an expired maintenance is still on.
 const EXPIRY_REMINDER_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Updates this member's maintenance records from operator requests, peers and expiry. Nothing else writes them.
+/// Updates this member's maintenance records from operator requests and peers. Nothing else writes them.
 #[derive(Debug)]
 pub(crate) struct MaintenanceManager {
     config: MemberConfig,
@@ -41,7 +41,7 @@ pub(crate) enum MaintenanceUpdateError {
 }
 
 impl MaintenanceManager {
-    /// Creates the manager and starts the thread that merges the peers' records and ends expired maintenance.
+    /// Creates the manager and starts the thread that merges the peers' records.
     pub(crate) fn spawn(config: &MemberConfig) -> Result<Arc<MaintenanceManager>> {
         let store = StateStore::in_dir(&config.paths.state_dir);
         let journal = Journal::in_dir(store.dir());
@@ -52,7 +52,8 @@ impl MaintenanceManager {
             let mut last_reminder = None;
             loop {
                 thread_manager.merge_peer_records();
-                thread_manager.expire_records(&mut last_reminder);
+                thread_manager.prune_records();
+                thread_manager.remind_if_expired(&mut last_reminder);
                 std::thread::sleep(PEER_POLL_INTERVAL);
             }
         })?;
@@ -161,39 +162,33 @@ impl MaintenanceManager {
         }
     }
 
-    /// Ends expired maintenance if the cluster is healthy, and otherwise logs a periodic reminder. Only the first
-    /// reachable member in configuration order ends it.
-    fn expire_records(&self, last_reminder: &mut Option<Instant>) {
-        let now = unix_time_secs();
-        let local = self.load_local_state();
-        let expired: Vec<&MaintenanceRecord> = local.records.iter().filter(|n| n.is_expired(now)).collect();
-        if expired.is_empty() {
-            *last_reminder = None;
-            if local.records.iter().all(|n| n.unfinished.is_empty()) {
-                return;
-            }
+    /// Drops the operations that have finished. Only the first reachable member in configuration order does that.
+    fn prune_records(&self) {
+        if self.load_local_state().records.iter().all(|record| record.unfinished.is_empty()) {
+            return;
         }
-        let members: Vec<&Member> = self.config.cluster.members.iter().collect();
-        let peers = self.client().poll_members(&members);
-        let first = peers.iter().find(|v| v.observation().is_some());
-        if first.is_some_and(|v| v.member.name == self.config.instance)
-            && let Some(after) = end_expired_maintenance_and_prune_operations(
-                &self.config.cluster,
-                self.config.auto_recovery,
-                &peers,
-                now,
-            )
+        let peers = self.client().poll_members(&self.config.cluster.members.iter().collect::<Vec<_>>());
+        let first = peers.iter().find(|peer| peer.observation().is_some_and(|o| o.maintenance.read_error.is_none()));
+        if first.is_some_and(|peer| peer.member.name == self.config.instance)
+            && let Some(after) = prune_unfinished_operations(&self.config.cluster, &peers)
         {
             let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
             let before = self.load_local_state();
             let merged = before.records.clone().merged_with(&after);
-            self.persist_or_log_error(&before.records, &merged, "expiry");
+            self.persist_or_log_error(&before.records, &merged, "this agent");
         }
-        let still_expired = self.load_local_state().records.iter().any(|n| n.is_expired(now));
-        if still_expired && last_reminder.is_none_or(|at| at.elapsed() > EXPIRY_REMINDER_INTERVAL) {
+    }
+
+    fn remind_if_expired(&self, last_reminder: &mut Option<Instant>) {
+        let local = self.load_local_state();
+        let expired: Vec<_> =
+            local.records.iter().filter(|record| record.is_expired(local.read_at_unix_secs)).collect();
+        if expired.is_empty() {
+            *last_reminder = None;
+        } else if last_reminder.is_none_or(|at| at.elapsed() > EXPIRY_REMINDER_INTERVAL) {
             *last_reminder = Some(Instant::now());
             for record in expired {
-                let reason = "maintenance stays on until the cluster is healthy or an operator ends it";
+                let reason = "maintenance stays on until an operator ends it";
                 log::warn("maintenance.expired", &[("record", record), ("reason", &reason)]);
                 self.journal.record_event("maintenance.expired", json!({ "record": record }));
             }

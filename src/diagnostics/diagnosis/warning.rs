@@ -464,8 +464,8 @@ impl fmt::Display for ClusterWarning {
             }
             ClusterWarning::MaintenanceExpired(record, now) => write!(
                 f,
-                "maintenance of {} is past its planned end (now {}), but ends automatically only if healthy and no \
-                 action is pending. To end it: `{}`",
+                "maintenance of {} is past its planned end (now {}), and still suspends automatic recovery. \
+                 To end it: `{}`",
                 record.scope,
                 format_unix_secs(*now),
                 record.scope.maintenance_off_command()

@@ -152,36 +152,14 @@ pub fn check_maintenance_exit(
     deferred.first().map_or(Ok(()), |first| Err(MaintenanceExitRefused::ActionPending(Box::new(first.clone()))))
 }
 
-/// Ends expired maintenance records if that is safe, and drops unfinished operations of members that are healthy again.
-///
-/// `now` is in Unix seconds. Returns the updated records, or `None` if nothing changed or a member's records are
-/// unreadable.
-pub fn end_expired_maintenance_and_prune_operations(
-    cluster: &ClusterTopology,
-    auto_recovery: AutoRecovery,
-    peers: &[PeerStatus],
-    now: u64,
-) -> Option<MaintenanceRecords> {
+/// Drops the unfinished operations of members that are healthy again. Returns the updated records, or `None` if nothing
+/// changed.
+pub fn prune_unfinished_operations(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Option<MaintenanceRecords> {
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
-    if !maintenance.read_errors().is_empty() {
-        return None;
-    }
     let diagnosis = diagnose(cluster, peers);
-    let is_healthy = |name: &str| is_member_healthy(&diagnosis.members, name);
     let updated = maintenance.records().iter().fold(maintenance.records().clone(), |records, record| {
         let mut updated = record.clone();
-        updated.unfinished.retain(|skipped| !is_healthy(&skipped.member));
-        if record.is_expired(now)
-            && check_maintenance_exit(
-                &record.scope,
-                &diagnosis,
-                &predict_deferred_actions(cluster, auto_recovery, peers, &record.scope),
-            )
-            .is_ok()
-        {
-            updated.setting =
-                MaintenanceModeState::Off { ended_by: "expiry (healthy, no action pending)".to_owned(), ended_at: now };
-        }
+        updated.unfinished.retain(|skipped| !is_member_healthy(&diagnosis.members, &skipped.member));
         if updated == *record {
             return records;
         }

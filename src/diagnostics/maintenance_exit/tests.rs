@@ -7,8 +7,7 @@ use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 use super::{
-    DeferredAction, DeferredMemberAction, check_maintenance_exit, end_expired_maintenance_and_prune_operations,
-    predict_deferred_actions,
+    DeferredAction, DeferredMemberAction, check_maintenance_exit, predict_deferred_actions, prune_unfinished_operations,
 };
 use crate::diagnosis::diagnose;
 
@@ -83,43 +82,17 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
     });
 }
 
+// Covers: H5
 #[test]
-fn expired_maintenance_ends_only_if_the_cluster_is_healthy() {
-    let peers = |third: PeerStatus| {
-        vec![
-            reachable(primary_of_three(0).with_maintenance_records(&[forced_maintenance_record(1)])),
-            reachable(primary_of_three(1)),
-            third,
-        ]
+fn unfinished_operation_is_kept_until_its_member_is_healthy() {
+    let prune = |third: PeerStatus| {
+        let first = primary_of_three(0).with_maintenance_records(&[forced_maintenance_record(1)]);
+        let peers = [reachable(first), reachable(primary_of_three(1)), third];
+        let records = prune_unfinished_operations(&cluster_of_size(3), &peers)?;
+        records.for_scope(&MaintenanceScope::Cluster).map(|it| (it.is_on(), it.unfinished.len(), it.revision))
     };
-    let pair = || {
-        let pair = |n: u32| primary_member(n, 9, &[0, 1]).with_maintenance_records(&[forced_maintenance_record(1)]);
-        vec![reachable(pair(0)), reachable(pair(1)), reachable(down_member(2, 9))]
-    };
-    let rows = [
-        (peers(reachable(primary_of_three(2))), 8200, Some((false, 0)), "expired, and the cluster is healthy"),
-        (
-            peers(reachable(primary_of_three(2))),
-            8199,
-            Some((true, 0)),
-            "not expired yet, but the unfinished operation is complete",
-        ),
-        (peers(unreachable_peer(2)), 9999, None, "one member is unreachable"),
-        (pair(), 9999, None, "one is down, and would join"),
-        (
-            peers(reachable(with_maintenance_read_error(primary_of_three(2)))),
-            9999,
-            None,
-            "one member's records are unreadable",
-        ),
-    ];
-    check_all_rows(rows, |(peers, now, expected, case)| {
-        let found =
-            end_expired_maintenance_and_prune_operations(&cluster_of_size(3), AutoRecovery::Provable, &peers, now);
-        let record = found.as_ref().and_then(|n| n.for_scope(&MaintenanceScope::Cluster));
-        assert_eq!(record.map(|n| (n.is_on(), n.unfinished.len())), expected, "{case}");
-        assert!(record.is_none_or(|n| n.revision == 2), "{case}: the revision must increase");
-    });
+    assert_eq!(prune(reachable(primary_of_three(2))), Some((true, 0, 2)));
+    assert_eq!(prune(unreachable_peer(2)), None);
 }
 
 // Covers: H9

@@ -236,15 +236,17 @@ RSpec.describe 'maintenance mode', type: :cluster do
       wait_healthy
     end
 
-    it 'counts as on when the maintenance file is unreadable, until the operator ends it with --force' do
+    it 'stays off while a maintenance file is unreadable, and reports that file until the operator replaces it' do
       file = '/var/vcap/store/mariadb/galera/maintenance.json'
       lab.exec(1, 'sh', '-c', "echo '{' > #{file}")
       wait('status to report the unreadable file') do
         status.include?('warning Maintenance: the maintenance state of mysql/1 is unreadable')
       end
-      expect_no_start(1) do
-        lab.kill(1)
-        wait_detail('mysql/1', /cannot be read .*counts as on/)
+      [2, 1].each do |member|
+        crashed = lab.mariadbd(member)
+        lab.kill(member)
+        wait('the server to restart') { ![nil, crashed].include?(lab.mariadbd(member)) }
+        wait_healthy
       end
       refused = maintenance('on', '--owner', 'alice', '--reason', 'r')
       expect_result(refused, 3, 'the maintenance records of mysql/1 are unreadable')

@@ -151,13 +151,13 @@ impl AgentState {
         health.unhealthy_if_diverged(self.serving_peer.is_better_peer_serving(), may_be_writer)
     }
 
-    /// Returns whether this member's own records put it in maintenance mode.
+    /// Returns whether this member's own records put it in maintenance mode or, if they are unreadable, its peers' do.
     pub(crate) fn is_in_maintenance(&self) -> bool {
-        self.snapshot_of_any_age().is_some_and(|s| {
-            ClusterMaintenance::from_observations([&s.observation])
-                .active_for_member(&self.member_config.instance)
-                .is_some()
-        })
+        let Some(snapshot) = self.snapshot_of_any_age() else { return false };
+        let own = &snapshot.observation;
+        let poll = if own.maintenance.read_error.is_some() { self.latest_cluster_poll() } else { None };
+        let peers = poll.iter().flat_map(|poll| &poll.peers).filter_map(|peer| peer.observation());
+        ClusterMaintenance::from_observations(peers.chain([own])).active_for_member(&own.member.name).is_some()
     }
 
     /// Sends a request to the supervisor's control socket, on a blocking thread.

@@ -481,7 +481,10 @@ impl fmt::Display for ClusterWarning {
                 )
             }
             ClusterWarning::MaintenanceInconsistentUnreadable(member, reason) => {
-                write!(f, "the maintenance state of {member} is unreadable, so maintenance counts as on: {reason}")
+                write!(
+                    f,
+                    "the maintenance state of {member} is unreadable, so it depends on its peers' copies: {reason}"
+                )
             }
             ClusterWarning::UnfinishedOperation(operation) => operation.fmt(f),
         }

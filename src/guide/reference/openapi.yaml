@@ -252,7 +252,7 @@ paths:
                           type: array
                           description: Operations that turning maintenance mode on interrupted
                           items: {type: object, required: [member, description]}
-                  read_error: {type: string, nullable: true, description: Set if the records are unreadable. Maintenance mode then counts as on}
+                  read_error: {type: string, nullable: true, description: Set if the records are unreadable. The member then uses its peers' copies}
                   read_at_unix_secs: {type: integer, description: The member's clock when it read the records}
         "401": *unauthorized
         "503": *unavailable

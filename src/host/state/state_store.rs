@@ -246,12 +246,13 @@ mod tests {
 
     // Covers: H1
     #[test]
-    fn maintenance_persists_and_corrupt_file_counts_as_on() {
+    fn maintenance_persists_and_corrupt_only_copy_counts_as_on() {
         let (temp, store) = temp_store();
-        let maintenance_reason = |store: &StateStore| {
-            ClusterMaintenance::from_member("mysql/0", &store.load_maintenance(5, &cluster_of_size(3)))
-                .active_for_member("mysql/0")
-        };
+        let maintenance_reason =
+            |store: &StateStore| {
+                ClusterMaintenance::from_member("mysql/0", &store.load_maintenance(5, &cluster_of_size(3)))
+                    .block_reason(protocol::maintenance::MaintenanceGatedAction::Start, "mysql/0", None)
+            };
         assert_eq!(maintenance_reason(&store), None, "maintenance mode is off on first boot");
         let records = MaintenanceRecords::from(vec![maintenance_on_record(MaintenanceScope::Cluster, 1)]);
         store.save_maintenance(&records).unwrap();

@@ -1,9 +1,10 @@
-//! Maintenance mode, which suspends automatic actions while an operator works on the cluster. No other module decides
-//! what is allowed during maintenance.
+//! Maintenance mode, which suspends automatic actions while an operator works on the cluster. This module decides
+//! about starts and recoveries. `docs/development/protocol.md` lists what the mode does to every other automatic action.
 //!
 //! Each member stores the maintenance records on its persistent disk and learns those of its peers. The effective state
 //! is the newest record per scope among all reachable members, so a member that was down when maintenance mode was
-//! turned on still obeys it. Unreadable records count as maintenance mode being on: the check fails closed.
+//! turned on still obeys it. A member that cannot read its records uses its peers' copies, so a
+//! failed disk never changes what another member may do. Only if no copy can be read, nothing starts automatically.
 //!
 //! | During maintenance | Actions |
 //! |---|---|
@@ -54,7 +55,7 @@ pub enum ActionInitiator {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ActiveMaintenanceReason {
     On(MaintenanceRecord),
-    /// A member's maintenance records are unreadable, which counts as maintenance mode being on.
+    /// No reachable member can read its maintenance records. Holds one of them and its error.
     Unreadable {
         member: String,
         reason: String,
@@ -67,8 +68,8 @@ impl fmt::Display for ActiveMaintenanceReason {
             ActiveMaintenanceReason::On(record) => record.fmt(f),
             ActiveMaintenanceReason::Unreadable { member, reason } => write!(
                 f,
-                "the maintenance state of {member} cannot be read ({reason}), so maintenance counts as on; `{}` \
-                 resets it",
+                "the maintenance state of {member} cannot be read ({reason}), and no other copy is reachable, so \
+                 maintenance counts as on; `{}` resets it",
                 MaintenanceScope::Cluster.maintenance_off_command()
             ),
         }
@@ -138,11 +139,11 @@ impl ClusterMaintenance {
         &self.read_errors
     }
 
-    /// Returns the scopes that are in maintenance mode. Unreadable records put the whole cluster in maintenance mode.
+    /// Returns the scopes that are in maintenance mode. The whole cluster is if no copy of the records can be read.
     pub fn active_scopes(&self) -> Vec<MaintenanceScope> {
         let mut scopes: Vec<MaintenanceScope> =
             self.records.iter().filter(|record| record.is_on()).map(|record| record.scope.clone()).collect();
-        if !self.read_errors.is_empty() && !scopes.contains(&MaintenanceScope::Cluster) {
+        if self.without_readable_copy().is_some() && !scopes.contains(&MaintenanceScope::Cluster) {
             scopes.push(MaintenanceScope::Cluster);
         }
         scopes
@@ -150,15 +151,23 @@ impl ClusterMaintenance {
 
     /// Returns the reason why `member` is in maintenance mode, or `None` if it is not.
     pub fn active_for_member(&self, member: &str) -> Option<ActiveMaintenanceReason> {
-        let active = |scope: &MaintenanceScope| {
-            self.records.for_scope(scope).filter(|record| record.is_on()).cloned().map(ActiveMaintenanceReason::On)
-        };
-        active(&MaintenanceScope::Cluster).or_else(|| active(&MaintenanceScope::Member(member.to_owned()))).or_else(
-            || {
-                let (member, reason) = self.read_errors.first()?.clone();
-                Some(ActiveMaintenanceReason::Unreadable { member, reason })
-            },
-        )
+        self.active_records(member).next().cloned().map(ActiveMaintenanceReason::On)
+    }
+
+    /// Returns whether `member` is in maintenance mode, and before its planned end. `now` is Unix time in seconds.
+    pub fn is_within_planned_time(&self, member: &str, now: u64) -> bool {
+        self.active_records(member).any(|record| !record.is_expired(now))
+    }
+
+    fn active_records(&self, member: &str) -> impl Iterator<Item = &MaintenanceRecord> {
+        let scopes = [MaintenanceScope::Cluster, MaintenanceScope::Member(member.to_owned())];
+        scopes.into_iter().filter_map(|scope| self.records.for_scope(&scope)).filter(|record| record.is_on())
+    }
+
+    fn without_readable_copy(&self) -> Option<ActiveMaintenanceReason> {
+        let (member, reason) = self.read_errors.first()?.clone();
+        (self.read_errors.len() == self.reachable.len())
+            .then_some(ActiveMaintenanceReason::Unreadable { member, reason })
     }
 
     /// Returns the reason why maintenance mode or its cooldown blocks `action` on `member`, if it does. `gate` holds
@@ -193,13 +202,15 @@ pub fn check_maintenance_allows_action(
     member: &str,
     maintenance: &ClusterMaintenance,
 ) -> Result<(), ActiveMaintenanceReason> {
-    let active = match (action, initiator) {
-        (_, ActionInitiator::Operator) => None,
-        (
-            MaintenanceGatedAction::Start | MaintenanceGatedAction::AbortStart | MaintenanceGatedAction::AcceptCommand,
-            ActionInitiator::Automatic,
-        ) => maintenance.active_for_member(member),
-        (MaintenanceGatedAction::Bootstrap, ActionInitiator::Automatic) => maintenance.active_for_any_member(),
+    let active = match action {
+        _ if initiator == ActionInitiator::Operator => None,
+        MaintenanceGatedAction::AbortStart | MaintenanceGatedAction::AcceptCommand => {
+            maintenance.active_for_member(member)
+        }
+        MaintenanceGatedAction::Start => maintenance.active_for_member(member).or(maintenance.without_readable_copy()),
+        MaintenanceGatedAction::Bootstrap => {
+            maintenance.active_for_any_member().or(maintenance.without_readable_copy())
+        }
     };
     active.map_or(Ok(()), Err)
 }

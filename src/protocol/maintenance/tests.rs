@@ -23,6 +23,10 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
         ]
     };
     let torn = || vec![with_maintenance_read_error(down_member(0, 9)), down_member(1, 9)];
+    let torn_peer = || vec![down_member(0, 9), with_maintenance_read_error(down_member(1, 9))];
+    let all_torn = || [0, 1].map(|n| with_maintenance_read_error(down_member(n, 9))).to_vec();
+    let torn_in_maintenance =
+        || vec![with_maintenance_read_error(down_member(0, 9)), down_member(1, 9).in_maintenance()];
     let ended = || {
         vec![
             down_member(0, 9).in_maintenance(),
@@ -45,8 +49,15 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
         (for_member(1), AcceptCommand, Automatic, true, "another member"),
         (for_member(1), Bootstrap, Automatic, false, "a bootstrap fences all reachable members"),
         (for_member(2), Bootstrap, Automatic, true, "an unreachable member would not be fenced"),
-        (torn(), Start, Automatic, false, "fails closed"),
-        (torn(), Bootstrap, Automatic, false, "fails closed"),
+        (torn_peer(), Start, Automatic, true, "a peer's disk has failed"),
+        (torn_peer(), Bootstrap, Automatic, true, "a peer's disk has failed"),
+        (torn(), Start, Automatic, true, "a peer has a copy of the records"),
+        (torn(), Bootstrap, Automatic, true, "a peer has a copy of the records"),
+        (torn_in_maintenance(), Start, Automatic, false, "that copy is obeyed"),
+        (all_torn(), Start, Automatic, false, "no copy can be read"),
+        (all_torn(), Bootstrap, Automatic, false, "no copy can be read"),
+        (all_torn(), AcceptCommand, Automatic, true, "the coordinator has checked the copies"),
+        (all_torn(), AbortStart, Automatic, true, "a stuck member would block the others"),
         (ended(), Start, Automatic, true, "a peer has a newer off record"),
         (ended(), Bootstrap, Automatic, true, "a peer has a newer off record"),
     ];
@@ -58,13 +69,6 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
             "{case}: {action:?} {initiator:?}"
         );
     });
-    let sticky =
-        ClusterMaintenance::from_observations([&down_member(0, 9), &with_maintenance_read_error(down_member(1, 9))]);
-    let message =
-        check_maintenance_allows_action(MaintenanceGatedAction::Start, ActionInitiator::Automatic, "mysql/0", &sticky)
-            .unwrap_err()
-            .to_string();
-    assert!(message.contains("maintenance state of mysql/1 cannot be read (torn)"), "{message}");
 }
 
 // Covers: H1, H2, Q21
@@ -166,9 +170,9 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
         ),
         (
             with_maintenance_read_error(down_member(0, 9)),
-            vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
-            "cannot be read",
-            "fails closed",
+            vec![reachable(with_maintenance_read_error(primary_member(1, 9, &[1]))), unreachable_peer(2)],
+            "maintenance state of mysql/0 cannot be read (torn)",
+            "no copy can be read",
         ),
     ];
     check_all_rows(rows, |(own, others, expected, case)| {

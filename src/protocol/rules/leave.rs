@@ -22,7 +22,8 @@
 //! ```
 //!
 //! The `+ 1` is the leaving member, and is dropped if its instance is being deleted. The quorum check is skipped if the
-//! member is not in a primary component, in maintenance mode, and in a split brain, where one side has to be stopped.
+//! member is not in a primary component, in maintenance mode until its planned end, and in a split brain, where one side
+//! has to be stopped.
 //!
 //! A joiner serves no clients, and may leave if the supervisor can make it [leave
 //! gracefully](crate::supervisor::stopping::joiner_leave), or if the others keep quorum without its vote.
@@ -350,9 +351,10 @@ pub fn check_leave(
     }
     let observed = || others.iter().filter_map(PeerStatus::observation).chain([own]);
     let components = find_primary_components(observed());
-    let allowed = match ClusterMaintenance::from_observations(observed()).active_for_member(&own.member.name) {
-        Some(_) => Some(LeaveAllowed::Maintenance),
-        None => matches!(components, PrimaryComponents::Split(_)).then_some(LeaveAllowed::SplitBrain),
+    let allowed = if is_operator_responsible(own, others) {
+        Some(LeaveAllowed::Maintenance)
+    } else {
+        matches!(components, PrimaryComponents::Split(_)).then_some(LeaveAllowed::SplitBrain)
     };
     // Partitioned members keep reporting the old view for a few seconds, so one apparent component may be two.
     let may_be_split = matches!(
@@ -395,6 +397,13 @@ pub fn check_leave(
         find_required_successor(own, peers).map_err(LeaveRefused::OtherColumns)?;
     }
     Ok(LeaveAllowed::PeersServing(others.serving))
+}
+
+/// Returns whether maintenance mode skips the check of quorum. A forgotten maintenance must not do that in every later
+/// deploy, so this lasts only until its planned end.
+fn is_operator_responsible(own: &Observation, others: &[PeerStatus]) -> bool {
+    ClusterMaintenance::from_observations(others.iter().filter_map(PeerStatus::observation).chain([own]))
+        .is_within_planned_time(&own.member.name, own.maintenance.read_at_unix_secs)
 }
 
 /// Returns whether `peer` must leave before `own` when BOSH deletes both in parallel. If two leave at the same moment,
@@ -523,8 +532,7 @@ fn check_joiner_leave(own: &Observation, others: &[PeerStatus]) -> Result<LeaveA
     let child = own.supervisor.status().map(|supervisor| supervisor.child.as_ref());
     // Without a supervisor, assume that the transfer has a donor. Nothing would abort a start that is stuck.
     let can_abort_transfer = child.is_none_or(|child| child.is_some_and(|child| child.joiner_stall.is_some()));
-    let maintenance = ClusterMaintenance::from_observations(observed().chain([own]));
-    if maintenance.active_for_member(&own.member.name).is_some() {
+    if is_operator_responsible(own, others) {
         Ok(LeaveAllowed::Maintenance)
     } else if is_every_vote_needed(view.members.len()) && !can_abort_transfer {
         Err(LeaveRefused::JoinerVoteNeeded(primary.members))
@@ -926,6 +934,20 @@ mod tests {
                 UPDATE,
                 "yes: maintenance mode is on",
                 "the operator is responsible (H1)",
+            ),
+            (
+                own().in_maintenance().with(|o| o.maintenance.read_at_unix_secs = 8200),
+                vec![unreachable_peer(1), serving_peer(2)],
+                UPDATE,
+                "no:",
+                "maintenance mode is past its planned end",
+            ),
+            (
+                with_maintenance_read_error(own()),
+                vec![unreachable_peer(1), unreachable_peer(2)],
+                UPDATE,
+                "no:",
+                "the maintenance records are unreadable",
             ),
             (
                 hung.clone(),

@@ -68,8 +68,7 @@ pub enum MaintenanceModeState {
         reason: String,
         /// Start of the maintenance, as Unix time in seconds.
         since: u64,
-        /// Planned end, as Unix time in seconds. After that, maintenance mode ends automatically only if the cluster is
-        /// healthy.
+        /// Planned end, as Unix time in seconds. After that, the status warns and the drain checks quorum again.
         until: u64,
     },
 }
@@ -255,7 +254,7 @@ impl MaintenanceRecords {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalMaintenanceRecords {
     pub records: MaintenanceRecords,
-    /// The error from reading the records, if that failed. Maintenance mode is then treated as on.
+    /// The error from reading the records, if that failed.
     pub read_error: Option<String>,
     pub read_at_unix_secs: u64,
 }

@@ -85,7 +85,10 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
         (
             all_reachable([primary_of_three(0), unreadable, primary_of_three(2)]),
             Healthy,
-            vec![(Maintenance, "the maintenance state of mysql/1 is unreadable, so maintenance counts as on: torn")],
+            vec![(
+                Maintenance,
+                "the maintenance state of mysql/1 is unreadable, so it depends on its peers' copies: torn",
+            )],
             "fails closed",
         ),
         (
@@ -162,7 +165,11 @@ fn advice_in_maintenance_names_commands_that_work_during_it() {
         ),
         (with_primary(member()), vec![run("off mysql/2"), run("start mysql/2")], "maintenance of one member"),
         (
-            vec![reachable(unreadable(0)), reachable(primary_of_two(1)), reachable(down_member(2, 9))],
+            vec![
+                reachable(unreadable(0)),
+                reachable(unreadable(1)),
+                reachable(with_maintenance_read_error(down_member(2, 9))),
+            ],
             vec![run("off"), run("start mysql/2")],
             "unreadable",
         ),

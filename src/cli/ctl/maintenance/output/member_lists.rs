@@ -90,7 +90,7 @@ fn describe_member_maintenance(peer: &PeerStatus) -> String {
         return format!("not reachable: {}", peer.unreachable_reason().unwrap_or_default());
     };
     if let Some(reason) = &observation.maintenance.read_error {
-        return format!("records unreadable, so maintenance counts as on: {reason}");
+        return format!("records unreadable: {reason}");
     }
     let describe = |n: &MaintenanceRecord| {
         format!("{} {} (revision {})", n.scope, if n.is_on() { "on" } else { "off" }, n.revision)

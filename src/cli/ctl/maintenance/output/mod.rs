@@ -47,11 +47,9 @@ impl fmt::Display for MaintenanceChangeRefused<'_> {
             ),
             Self::NoAgentReachable(unreachable) => write!(f, "no agent is reachable ({})", unreachable.join("; ")),
             Self::OwnedByOther(other) => write!(f, "{other}. To replace it with yours: --replace"),
-            Self::RecordsUnreadable(name, reason) => write!(
-                f,
-                "the maintenance records of {name} are unreadable ({reason}), so maintenance counts as on. To \
-                 replace them: --replace"
-            ),
+            Self::RecordsUnreadable(name, reason) => {
+                write!(f, "the maintenance records of {name} are unreadable ({reason}). To replace them: --replace")
+            }
         }
     }
 }

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use host::config::MemberConfig;
 use host::sql;
+use protocol::timers::CAUSAL_READ_WAIT;
 use protocol::types::observation::SqlProbe;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for one causal read. Exceeds the default `repl.causal_read_timeout` of 30 s, so that no abandoned session
 /// stays on the server.
 const READ_TIMEOUT: Duration = Duration::from_secs(35);
@@ -49,7 +49,7 @@ impl CausalReader {
         let (requested_at, mut latest) = (Instant::now(), self.latest.clone());
         // If the channel is full, a read is about to start.
         let _ = self.wake.try_send(());
-        match timeout(REQUEST_TIMEOUT, latest.wait_for(|(started_at, _)| *started_at >= requested_at)).await {
+        match timeout(CAUSAL_READ_WAIT, latest.wait_for(|(started_at, _)| *started_at >= requested_at)).await {
             Ok(Ok(read)) => read.1.clone(),
             _ => Err(SqlProbe::TimedOut),
         }

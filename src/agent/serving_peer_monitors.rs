@@ -12,14 +12,15 @@ use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use protocol::rules::data_rank::{DataRank, data_rank, outranks};
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
+use protocol::timers::SUSPECT_TIMEOUT;
 use protocol::types::observation::{Observation, PeerStatus};
 use tokio::sync::watch;
 
 use crate::snapshot::ObservationSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Time for which a peer still counts as serving after its agent stops answering. Matches Galera's suspect timeout.
-const UNREACHABLE_GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// Time for which a peer still counts as serving after its agent stops answering.
+const UNREACHABLE_GRACE_PERIOD: Duration = SUSPECT_TIMEOUT;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct ServingPeers {

@@ -5,11 +5,12 @@ use std::time::Duration;
 use galera::uuid::Uuid;
 use protocol::coordinator::{
     BootstrapAttempt, BootstrapSequence, CommandResult, Coordinator, CoordinatorCommand, CoordinatorContext,
-    CoordinatorIdentity, CoordinatorMode, CoordinatorTimeouts, FENCE_RENEWAL_INTERVAL, MemberCommand,
+    CoordinatorIdentity, CoordinatorMode, CoordinatorTimeouts, MemberCommand,
 };
 use protocol::rules::bootstrap::ForcedBootstrap;
 use protocol::supervisor::transitions::Transitions;
 use protocol::supervisor::transitions::fence_owner_requests::RequestContext;
+use protocol::timers::FENCE_RENEWAL_INTERVAL;
 use protocol::types::fence::{Fence, FenceRefused, RequestedStartMode, grant_fence, renew_fence};
 
 use crate::actions::record_operator_accepted_loss;

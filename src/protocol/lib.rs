@@ -34,6 +34,7 @@
 //! | [`supervisor`] | State machine of the process that starts, watches and stops one `mariadbd` |
 //! | [`coordinator`] | State machine that fences the members, bootstraps the cluster and joins the rest |
 //! | [`maintenance`] | Maintenance mode, which suspends automatic actions |
+//! | [`timers`] | The timers that depend on each other, and their relations |
 //! | [`backup_status`] | What members publish about their backups |
 //! | [`compatibility`] | How files and messages from another release are read |
 //! | [`exit_codes`], [`log_event`] | Process exit codes and log events |
@@ -60,4 +61,5 @@ pub mod rules;
 pub mod shell_commands;
 pub mod state;
 pub mod supervisor;
+pub mod timers;
 pub mod types;

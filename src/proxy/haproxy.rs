@@ -16,7 +16,7 @@ use host::processes::{ProcessHandle, find_top_level_process};
 use super::config::ProxyConfig;
 use super::haproxy_state::{HaproxySnapshot, parse_haproxy_state, parse_saturated_frontends};
 
-const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
+pub const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Finds the HAProxy master process that uses this configuration file, even if another process started it.
 pub fn find_master_process(config: &ProxyConfig) -> Option<ProcessHandle> {

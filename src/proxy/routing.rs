@@ -3,15 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use protocol::timers::{HOLD_TIMEOUT, TERM_MEMORY};
 use protocol::types::writer::{WriterPhase, WriterStatus};
-
-/// Time without a usable writer after which the proxy rejects clients and fails its health check. Until then it holds
-/// them. Must match `hold_ms` in `haproxy.cfg`.
-pub const HOLD_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time for which a term counts after its member has stopped reporting one. Terms are not kept for longer, because
-/// a restore lowers them.
-const TERM_MEMORY: Duration = Duration::from_secs(20);
 
 /// The result of the last request to a member's agent.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -17,6 +17,7 @@ use protocol::types::writer::WriterStatus;
 
 use super::agent_watch::watch_agent;
 use super::config::ProxyConfig;
+use super::haproxy::ADMIN_SOCKET_TIMEOUT;
 use super::routing::{AgentReport, MemberLink, ReportedTerm, WriterRoute, choose_route, should_hold_clients};
 use super::{haproxy, lifecycle};
 
@@ -24,8 +25,11 @@ use super::{haproxy, lifecycle};
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time that HAProxy gets to exit after each signal. Short, because SIGTERM does not wait for clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time after which the main loop counts as hung. Longer than its requests to HAProxy, and than a stop of HAProxy.
+/// Time after which the main loop counts as hung.
 const HANG_TIMEOUT: Duration = Duration::from_secs(12);
+// A round makes three requests to HAProxy, or sends it two signals.
+protocol::assert_shorter!(ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT < HANG_TIMEOUT);
+protocol::assert_shorter!(POLL_INTERVAL + STOP_TIMEOUT + STOP_TIMEOUT < HANG_TIMEOUT);
 /// Number of successive polls that must time out before HAProxy counts as hung, which takes about 25 seconds. Polls are
 /// counted instead of time, so a pause of the VM does not count.
 const MAX_UNANSWERED_POLLS: u32 = 6;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use protocol::rules::stall::tracker::DISK_HANG_TIMEOUT;
+use protocol::timers::DISK_HANG_TIMEOUT;
 
 /// Checks that a directory is writable by periodically writing a small file. The write runs on a background thread,
 /// which can safely hang with the disk.

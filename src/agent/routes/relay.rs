@@ -2,20 +2,17 @@
 //! distinguishes a partitioned client from a member that is down. Requests are relayed for one hop only.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::relay_query;
+use protocol::timers::RELAY_TIMEOUT;
 use protocol::types::observation::PeerStatus;
 
 use crate::http::responses::{error_response, json_response};
 use crate::state::AgentState;
-
-/// Timeout for the relayed request. Must be shorter than the time that the client has left after its direct attempt.
-const RELAY_TIMEOUT: Duration = Duration::from_millis(1500);
 
 pub(crate) async fn handle_relay(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
     let config = &agent.member_config;

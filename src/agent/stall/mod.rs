@@ -5,7 +5,7 @@ mod local_server;
 mod sampler;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
@@ -13,6 +13,7 @@ use host::log;
 use host::program::watchdog;
 use protocol::rules::stall::tracker::{StallCommand, StallSample, StallTracker};
 use protocol::rules::stall::{StalledMember, check_removal};
+use protocol::timers::STALL_SAMPLE_INTERVAL;
 use protocol::types::stall::{StallCause, WriteStall};
 use serde_json::json;
 use tokio::sync::watch;
@@ -24,8 +25,6 @@ use crate::observer::disk_probe::DiskWriteProbe;
 use crate::state::AgentState;
 use crate::state::stall_status::StallStatus;
 use crate::writer::server_gate::{HANG_TIMEOUT, ServerGate};
-
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) fn spawn(
     agent: &Arc<AgentState>,
@@ -58,7 +57,7 @@ impl StallWatchdog {
         loop {
             watchdog::heartbeat("stall", HANG_TIMEOUT);
             failures.check(self.poll());
-            std::thread::sleep(SAMPLE_INTERVAL);
+            std::thread::sleep(STALL_SAMPLE_INTERVAL);
         }
     }
 

@@ -7,7 +7,7 @@ pub(crate) mod writer_requests;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result};
 use consistency::definitions::DefinitionMonitor;
@@ -19,6 +19,7 @@ use host::state::journal::Journal;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::MemberHealth;
 use protocol::rules::stall::must_suspend_writes;
+use protocol::timers::FRESH_OBSERVATION_TIMEOUT;
 use protocol::types::control::{ControlReply, ControlRequest};
 use protocol::types::observation::SqlProbe;
 use tokio::sync::watch;
@@ -32,9 +33,6 @@ use crate::http::credentials::BasicAuthCredentials;
 use crate::maintenance::MaintenanceManager;
 use crate::serving_peer_monitors::ServingPeerMonitor;
 use crate::snapshot::{MAX_OBSERVATION_AGE, OBSERVATION_INTERVAL, ObservationSnapshot};
-
-/// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
-const FRESH_OBSERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
 
 #[derive(Debug)]
 pub(crate) struct AgentState {

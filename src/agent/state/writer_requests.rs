@@ -3,8 +3,9 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use host::agent_api::routes::{DRAIN_CLIENTS_LEASE, DrainClientsBody, WRITER_WAIT};
+use host::agent_api::routes::{DrainClientsBody, WRITER_WAIT};
 use protocol::rules::writer::proxy_contact;
+use protocol::timers::DRAIN_CLIENTS_LEASE;
 use protocol::types::writer::ProxyContact;
 
 /// Time after a proxy's last request for which the proxy counts as reaching this member.

@@ -12,6 +12,7 @@ use mysql::Conn;
 use mysql::prelude::{FromRow, Queryable};
 use protocol::compatibility::{RELEASE, UnknownFormat};
 use protocol::rules::writer::grace::{MetadataLock, OpenTransaction, SAMPLE_INTERVAL, SessionSample};
+use protocol::timers::CLOSE_TIMEOUT;
 use protocol::types::observation::SqlProbe;
 use protocol::types::server_process::ProcessId;
 use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
@@ -27,8 +28,6 @@ const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a thread that uses a gate counts as hung. A statement that times out ends the work of its round.
 pub(crate) const HANG_TIMEOUT: Duration = STATEMENT_TIMEOUT.saturating_mul(2);
 const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Time after which sessions that have not ended fail the attempt to close.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// See [`SAMPLE_INTERVAL`].
 const ROLLBACK_CHECK_INTERVAL: Duration = Duration::from_millis(150);
 /// Time for which a dropped record table stays missing. A dump that is being loaded creates the table itself and then

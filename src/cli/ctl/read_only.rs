@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
 use galera::transaction_id::Gtid;
-use host::agent_api::switchover::{HANDOVER_TIMEOUT, fetch_statuses};
+use host::agent_api::switchover::fetch_statuses;
 use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::examples;
@@ -14,6 +14,7 @@ use host::sql::{self, to_readable_error};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::exit_codes::ProgramExit;
+use protocol::timers::SWITCHOVER_TIMEOUT;
 use protocol::types::writer::ReadOnlyMode;
 
 use super::switchover::print_refusal;
@@ -76,7 +77,7 @@ fn store_mode(config: &MemberConfig, is_on: bool) -> Result<()> {
 
 /// Returns the name of the writer once it is in `mode`.
 fn wait_for_writer(config: &MemberConfig, mode: ReadOnlyMode) -> Result<String> {
-    let (started_at, timeout) = (Instant::now(), config.timeouts.drain_grace + HANDOVER_TIMEOUT);
+    let (started_at, timeout) = (Instant::now(), config.timeouts.drain_grace + SWITCHOVER_TIMEOUT);
     let members: Vec<_> = config.cluster.members.iter().collect();
     while started_at.elapsed() < timeout {
         let statuses = fetch_statuses(config, &members);

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use protocol::timers::SUSPECT_TIMEOUT;
 use protocol::types::observation::{PeerStatus, PollResult};
 
 use super::cluster_diagnosis::Diagnosis;
@@ -14,8 +15,6 @@ use super::health_class::HealthClass;
 use super::member_evidence::MemberEvidence;
 use super::member_finding::MemberFinding;
 
-/// Time without a view change after which a missing member is not merely delayed. Galera's `evs.suspect_timeout`.
-const STABLE_VIEW_SECS: u64 = 5;
 /// Replication counts as stalled if flow control paused it for at least this percentage of the time between two polls.
 const STALLED_PAUSE_PERCENT: u64 = 80;
 
@@ -26,7 +25,7 @@ pub(super) fn needs_second_poll(snapshot: &ClusterSnapshot, finding: &ClusterFin
         (_, MemberFinding::CausingFlowControl { .. } | MemberFinding::SqlHung) => true,
         (_, MemberFinding::AccessDenied | MemberFinding::AdminAccountMissing) => false,
         (MemberCode::SqlFailing, _) => true,
-        (MemberCode::MemberLost | MemberCode::AgentUnreachable, _) => view_age < Some(STABLE_VIEW_SECS),
+        (MemberCode::MemberLost | MemberCode::AgentUnreachable, _) => view_age < Some(SUSPECT_TIMEOUT.as_secs()),
         _ => false,
     });
     let is_transient = match finding.code() {

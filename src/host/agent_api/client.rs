@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail};
 use futures_util::future::join_all;
 use protocol::compatibility::{Exact, RELEASE, UnknownFormat};
+use protocol::timers::AGENT_CONNECT_TIMEOUT;
 use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
 use protocol::types::cluster_topology::{Arbitrator, Member};
 use protocol::types::maintenance::LocalMaintenanceRecords;
@@ -32,12 +33,9 @@ impl AgentClient {
     }
 }
 
-/// TCP connect timeout, independent of the request timeout. Without it, a powered-off VM would delay every poll by the
-/// full request timeout. A VM that is merely slow is retried in the next poll.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Response time after which an agent counts as slow, and the member's Galera port is probed in parallel.
 const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
-/// Time in which an agent must respond on a reused connection. Counts against `CONNECT_TIMEOUT`, so that a powered-off
+/// Time in which an agent must respond on a reused connection. Counts against `AGENT_CONNECT_TIMEOUT`, so that a powered-off
 /// VM is detected as quickly as without reuse.
 const REUSE_TIMEOUT: Duration = Duration::from_millis(250);
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
@@ -176,7 +174,7 @@ impl AgentClient {
             probe_port_async(
                 &member.address,
                 self.galera_port,
-                self.timeout.min(CONNECT_TIMEOUT - SLOW_RESPONSE_THRESHOLD),
+                self.timeout.min(AGENT_CONNECT_TIMEOUT - SLOW_RESPONSE_THRESHOLD),
             )
         };
         let (result, galera_port) = match tokio::time::timeout(SLOW_RESPONSE_THRESHOLD, request.as_mut()).await {
@@ -323,14 +321,14 @@ impl AgentClient {
         request: impl Fn(&reqwest::Client, String) -> RequestBuilder,
     ) -> Result<Response> {
         let started_at = Instant::now();
-        let address = dns::resolve(&member.address, self.agents.port, timeout.min(CONNECT_TIMEOUT)).await?;
+        let address = dns::resolve(&member.address, self.agents.port, timeout.min(AGENT_CONNECT_TIMEOUT)).await?;
         let remaining = || timeout.saturating_sub(started_at.elapsed());
         let send = |client: &reqwest::Client, tls| {
             self.send_authenticated(request(client, build_url(tls, member, address, route)).timeout(remaining()))
         };
         let tls = self.agents.tls.as_ref();
         let pool_key = self.reuses_connections.then(|| PoolKey::new(url_host(tls, member), address, tls));
-        let mut connect_timeout = CONNECT_TIMEOUT;
+        let mut connect_timeout = AGENT_CONNECT_TIMEOUT;
         if let Some(key) = &pool_key
             && let Some(client) = connection_pool::find_client(key)
         {

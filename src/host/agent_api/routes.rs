@@ -29,8 +29,6 @@ pub const OBSERVATION: &str = "/v1/observation";
 pub const QUERY_LATEST: &str = "latest";
 /// Query flag for [`OBSERVATION`] and [`HEALTH`]: wait until the server has applied every write set delivered so far.
 pub const QUERY_APPLIED: &str = "applied";
-/// Client timeout for [`HEALTH`] with [`QUERY_APPLIED`], the catch-up check. Exceeds the agent's own wait.
-pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Route that fetches another member's observation through this agent, for callers that cannot reach that member
 /// directly.
 pub const RELAY: &str = "/v1/relay";
@@ -64,8 +62,6 @@ pub const WRITER_WAIT: Duration = Duration::from_secs(2);
 pub const WRITER_CLOSING: &str = "/v1/writer/closing";
 /// Route that starts or ends draining, during which the member hands over the writer role and avoids taking it.
 pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
-/// Time after the last [`DRAIN_CLIENTS`] request at which draining ends automatically.
-pub const DRAIN_CLIENTS_LEASE: Duration = Duration::from_secs(10);
 
 /// Builds the [`RELAY`] query string that selects the member with BOSH instance ID `id`.
 pub fn relay_query(id: &str) -> String {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use protocol::rules::switchover::{find_observation, find_required_successor, most_advanced_successor};
+use protocol::timers::{CATCH_UP_TIMEOUT, DRAIN_CLIENTS_RENEWAL_INTERVAL, SWITCHOVER_TIMEOUT};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{Observation, SqlProbe};
 use protocol::types::writer::{WriterPhase, WriterStatus};
@@ -16,9 +17,6 @@ use crate::config::MemberConfig;
 use crate::random::random_uuid;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
-const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
-/// Time for a handover after the grace period for open transactions.
-pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay before the first progress message while the next writer catches up. Any member of a busy cluster lags briefly.
 const LAG_REPORT_DELAY: Duration = Duration::from_secs(1);
 const LAG_REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -130,7 +128,7 @@ impl ClientDrain<'_> {
     /// Waits until another member is open, and returns its name. The rollback of a large transaction counts as progress.
     fn wait_for_new_writer(&self, report: impl Fn(String)) -> Result<String> {
         let (started_at, members) = (Instant::now(), self.config.cluster.members.iter().collect::<Vec<_>>());
-        let (mut deadline, mut report_at, mut last_rows) = (self.grace + HANDOVER_TIMEOUT, self.grace, 0);
+        let (mut deadline, mut report_at, mut last_rows) = (self.grace + SWITCHOVER_TIMEOUT, self.grace, 0);
         while started_at.elapsed() < deadline {
             let (own, others): (Vec<_>, Vec<_>) =
                 fetch_statuses(self.config, &members).into_iter().partition(|s| s.member == self.member.name);
@@ -139,7 +137,7 @@ impl ClientDrain<'_> {
             }
             let rows = own.first().map_or(last_rows, |status| status.awaited_rows);
             if rows < std::mem::replace(&mut last_rows, rows) {
-                deadline = deadline.max(started_at.elapsed() + HANDOVER_TIMEOUT);
+                deadline = deadline.max(started_at.elapsed() + SWITCHOVER_TIMEOUT);
             }
             if rows > 0 && started_at.elapsed() >= report_at {
                 report(format!("Waiting for large transactions to end. Changed rows: {rows}."));
@@ -171,9 +169,8 @@ pub fn fetch_statuses(config: &MemberConfig, members: &[&Member]) -> Vec<WriterS
 /// Returns whether `member` fails the catch-up check because of its lag, or does not answer.
 fn is_behind(client: &AgentClient, member: &Member) -> bool {
     let route = format!("{}?{}", routes::HEALTH, routes::QUERY_APPLIED);
-    let code = block_on(async {
-        anyhow::Ok(client.get_response(member, &route, routes::CATCH_UP_TIMEOUT).await?.text().await?)
-    });
+    let code =
+        block_on(async { anyhow::Ok(client.get_response(member, &route, CATCH_UP_TIMEOUT).await?.text().await?) });
     !matches!(code, Ok(Ok(code)) if code != "behind")
 }
 
@@ -182,7 +179,7 @@ pub fn with_lease_renewal<T>(renew: impl Fn() + Send, work: impl FnOnce() -> T) 
     std::thread::scope(|scope| {
         let (_working, ended) = channel::<()>();
         scope.spawn(move || {
-            while ended.recv_timeout(LEASE_RENEWAL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while ended.recv_timeout(DRAIN_CLIENTS_RENEWAL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 renew();
             }
         });

@@ -28,9 +28,10 @@ use crate::state::server_marker::ServerMarker;
 
 /// Timeout for each read or write on a SQL connection.
 pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
-/// Total timeout for establishing a SQL connection. Longer than `SQL_IO_TIMEOUT`, so that a late server response is
-/// still received.
+/// Total timeout for establishing a SQL connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+// A late response of the server is still received.
+protocol::assert_shorter!(SQL_IO_TIMEOUT < CONNECT_TIMEOUT);
 /// MariaDB's error "Too many connections".
 const ER_CON_COUNT_ERROR: u16 = 1040;
 

@@ -34,8 +34,7 @@ use galera::uuid::Uuid;
 
 pub use self::attempt::{
     AttemptOutcome, BootstrapAttempt, BootstrapFailure, BootstrapRetryReason, BootstrapSequence, BootstrappedCluster,
-    FENCE_LEASE, FENCE_RENEWAL_INTERVAL, JoinFailure, JoinStall, JoinTracker, StartupProgressTracker, is_synced,
-    is_synced_or_donor,
+    JoinFailure, JoinStall, JoinTracker, StartupProgressTracker, is_synced, is_synced_or_donor,
 };
 pub use self::outcome::{CoordinatorEvent, CoordinatorOutcome, RetryCause};
 use self::retry_loop::PollReason;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
+use crate::timers::{IMPAIRMENT_DELAY, TMPDIR_IMPAIRMENT_DELAY};
 use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult};
 use crate::types::stall::{StallCause, WriteStall};
 
@@ -315,17 +316,13 @@ fn serving_state(wsrep: &WsrepStatus, sql: &SqlProbe, policy: HealthPolicy) -> H
 /// Returns the disk fault or write stall that justifies moving clients to another member. Ignores a stall behind a
 /// statement that is still running, which resolves on its own.
 pub fn write_impairment(observation: &Observation) -> Option<HealthState> {
-    /// Faults that last less than this are treated as transient. By then, a member knows whether its peers have them too.
-    const IMPAIRMENT_THRESHOLD_SECS: u64 = 30;
-    /// Shorter, because no removal ends this fault before the writer hands over.
-    const TMPDIR_THRESHOLD_SECS: u64 = 15;
     let host = &observation.monitoring.host;
-    let is_lasting = |stall: &WriteStall| stall.is_removed() || stall.stalled_secs >= IMPAIRMENT_THRESHOLD_SECS;
+    let is_lasting = |stall: &WriteStall| stall.is_removed() || stall.stalled_secs >= IMPAIRMENT_DELAY.as_secs();
     match (&observation.write_stall, &host.datadir_write_error, &host.tmpdir_write_error) {
-        (_, Some(fault), _) if host.datadir_write_error_secs >= IMPAIRMENT_THRESHOLD_SECS => {
+        (_, Some(fault), _) if host.datadir_write_error_secs >= IMPAIRMENT_DELAY.as_secs() => {
             Some(HealthState::DiskFault(fault.clone()))
         }
-        (.., Some(fault)) if host.tmpdir_write_error_secs >= TMPDIR_THRESHOLD_SECS => {
+        (.., Some(fault)) if host.tmpdir_write_error_secs >= TMPDIR_IMPAIRMENT_DELAY.as_secs() => {
             Some(HealthState::DiskFault(fault.clone()))
         }
         (Some(stall), ..) if is_lasting(stall) && stall.is_blocked() => {

@@ -8,6 +8,7 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use crate::format::format_names;
+use crate::timers::{SUSPECT_TIMEOUT, VIEW_AGREEMENT_TIME};
 use crate::types::epoch::{EpochHistory, merge_epoch_histories};
 use crate::types::observation::{Observation, PeerStatus};
 
@@ -87,11 +88,11 @@ impl PrimaryComponent {
 /// Returns true if this member's process may be in Galera's current view. A position recovery run is not, and a server
 /// that has just started enters only after the next view change.
 fn may_be_counted_in_view(observation: &Observation) -> bool {
-    /// `evs.suspect_timeout` plus one second to agree on the new view.
-    const VIEW_CHANGE_SECS: u64 = 6;
     let is_offline_run = observation.process.as_ref().is_some_and(|p| p.is_offline_run);
     let just_started = observation.is_server_starting()
-        && observation.process_uptime_secs.is_some_and(|seconds| seconds < VIEW_CHANGE_SECS);
+        && observation
+            .process_uptime_secs
+            .is_some_and(|seconds| seconds < (SUSPECT_TIMEOUT + VIEW_AGREEMENT_TIME).as_secs());
     observation.is_running_and_not_inconsistent() && !is_offline_run && !just_started
 }
 

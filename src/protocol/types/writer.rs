@@ -99,7 +99,7 @@ impl ReadOnlyMode {
 }
 
 /// Whether any proxy reaches a member. A state counts as lasting after
-/// [`PROXY_CONTACT_DELAY`](crate::rules::writer::PROXY_CONTACT_DELAY).
+/// [`PROXY_CONTACT_DELAY`](crate::timers::PROXY_CONTACT_DELAY).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ProxyContact {

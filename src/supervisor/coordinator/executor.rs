@@ -12,10 +12,10 @@ use host::agent_api::routes::{self, MaintenanceOverrideBody, ReplicationCheckBod
 use host::random::random_uuid;
 use protocol::coordinator::{
     AttemptOutcome, BootstrapAttempt, CommandResult, Coordinator, CoordinatorCommand, CoordinatorContext,
-    CoordinatorEvent, CoordinatorMode, CoordinatorOutcome, CoordinatorTimeouts, FENCE_LEASE, MemberCommand,
-    PollTargets,
+    CoordinatorEvent, CoordinatorMode, CoordinatorOutcome, CoordinatorTimeouts, MemberCommand, PollTargets,
 };
 use protocol::exit_codes::ProgramExit;
+use protocol::timers::FENCE_LEASE;
 use protocol::types::cluster_topology::Member;
 
 use super::CoordinatorRuntime;

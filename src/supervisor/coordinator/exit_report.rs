@@ -3,12 +3,12 @@
 use anyhow::Result;
 use host::processes::operator_hooks::OperatorHookKind;
 use protocol::coordinator::{
-    AttemptOutcome, Coordinator, CoordinatorMode, CoordinatorOutcome, FENCE_LEASE, JoinFailure, MAX_ATTEMPTS,
-    RetryCause,
+    AttemptOutcome, Coordinator, CoordinatorMode, CoordinatorOutcome, JoinFailure, MAX_ATTEMPTS, RetryCause,
 };
 use protocol::exit_codes::ProgramExit;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::force_advice::advise_forced_bootstrap;
+use protocol::timers::FENCE_LEASE;
 use protocol::types::observation::{PeerStatus, PollResult};
 
 use super::output::{self, MemberMessageFormatter};

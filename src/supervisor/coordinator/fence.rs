@@ -4,7 +4,8 @@ use anyhow::{Result, bail};
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, FenceBody, FencedOperationOutcomeBody, UnfenceBody};
-use protocol::coordinator::{CommandResult, FENCE_LEASE, fencing_coordinator};
+use protocol::coordinator::{CommandResult, fencing_coordinator};
+use protocol::timers::FENCE_LEASE;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 

@@ -3,8 +3,9 @@
 use std::time::Instant;
 
 use host::processes::operator_hooks::{self, OperatorHookKind};
-use protocol::coordinator::{BootstrapAttempt, CommandResult, FENCE_RENEWAL_INTERVAL};
+use protocol::coordinator::{BootstrapAttempt, CommandResult};
 use protocol::rules::bootstrap::BootstrapProof;
+use protocol::timers::FENCE_RENEWAL_INTERVAL;
 use serde_json::json;
 
 use super::CoordinatorRuntime;

@@ -14,14 +14,12 @@ use protocol::format::format_names;
 use protocol::rules::full_disks::find_full_disks_that_delay_start;
 use protocol::rules::leave::is_primary_with_complete_data;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::timers::COLD_START_DELAY_UNREACHABLE;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{Observation, PeerStatus, PollResult, SupervisorPhase};
 
 /// Time that a member waits before assuming a cold start, if the missing peers' VMs respond but run nothing.
 const COLD_START_DELAY: Duration = Duration::from_secs(5);
-/// Time that a member waits before assuming a cold start, if a peer's VM does not respond. Exceeds the 15 s that Galera
-/// takes to evict a lost member.
-const COLD_START_DELAY_UNREACHABLE: Duration = Duration::from_secs(30);
 /// Time without a supervisor after which `post-start` fails. Monit restarts the supervisor within two of its cycles.
 const SUPERVISOR_ABSENT_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -8,10 +8,11 @@ use host::agent_api::coordinator_commands;
 use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::find_member;
-use protocol::coordinator::{FENCE_LEASE, MemberCommand};
+use protocol::coordinator::MemberCommand;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::switchover::current_writer;
+use protocol::timers::FENCE_LEASE;
 use protocol::types::observation::PeerStatus;
 
 use super::{POLL_INTERVAL, RollingMemberOperation};

@@ -16,12 +16,10 @@ use galera::uuid::Uuid;
 use super::{MemberCommand, MemberQueue, find_peer};
 use crate::rules::bootstrap::BootstrapProof;
 use crate::state::{BootstrapIntent, MemberNameAndInstanceId};
+use crate::timers::INTENT_PERSIST_TIMEOUT;
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::fence::BootstrapRequest;
 use crate::types::observation::PeerStatus;
-
-/// Time allowed for the other members to persist the bootstrap intent. Must be shorter than the fence lease.
-const INTENT_PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The commands that carry out a bootstrap: persist the intent on the other members, then bootstrap the chosen one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

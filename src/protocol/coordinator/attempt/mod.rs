@@ -64,6 +64,7 @@ use crate::rules::bootstrap::{
     BootstrapEvidence, BootstrapProof, BootstrapRefused, FenceCheck, ForcedBootstrap, check_bootstrap,
 };
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
+use crate::timers::FENCE_RENEWAL_INTERVAL;
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::PeerStatus;
 use crate::types::position_status::PositionStatus;
@@ -147,10 +148,6 @@ enum AttemptStep {
     Finished(AttemptOutcome),
 }
 
-/// Interval between fence renewals. Several renewals fit into one [`FENCE_LEASE`].
-pub const FENCE_RENEWAL_INTERVAL: Duration = Duration::from_secs(8);
-/// Time after which a fence expires unless the coordinator renews it.
-pub const FENCE_LEASE: Duration = Duration::from_secs(30);
 /// Minimum time before a command that shows no effect is resent. Allows for observations that are up to a second old.
 const RESEND_INTERVAL: Duration = Duration::from_secs(5);
 

@@ -12,16 +12,10 @@ use crate::format::format_names;
 use crate::maintenance::{ClusterMaintenance, check_maintenance_allows_start};
 use crate::rules::pc_recovery::members_ready_for_pc_recovery;
 use crate::rules::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
+use crate::timers::{MERGE_TIME, STABLE_VIEW_TIME};
 use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
-
-/// Seconds for which the Galera view must be unchanged before several running members count as having lost quorum.
-///
-/// This exceeds `evs.inactive_timeout` and the 10 s within which Galera merges components automatically.
-pub const STABLE_VIEW_SECS: u64 = 20;
-/// The same, if every member has reported that it lacks quorum, so that only a merge remains to be waited for.
-const MERGE_SECS: u64 = 10;
 
 /// The action, if any, that the cluster needs in order to have a primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -138,8 +132,9 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
     let stable_view_secs = match observations().filter(|o| o.is_non_primary()).count() {
         // A single running member has no reachable peer to merge with.
         1 => 0,
-        count if count == cluster.members.len() => MERGE_SECS,
-        _ => STABLE_VIEW_SECS,
+        // Every member has reported that it lacks quorum, so only a merge remains to be waited for.
+        count if count == cluster.members.len() => MERGE_TIME.as_secs(),
+        _ => STABLE_VIEW_TIME.as_secs(),
     };
     let proof = find_automatic_proof(&BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced));
     let is_bystander =

@@ -5,14 +5,9 @@ use std::time::Duration;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use super::dropouts::DropoutCounter;
+use crate::timers::{DISK_DETECTION_DELAY, DISK_HANG_TIMEOUT, STALL_PUBLISH_DELAY};
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall, WriterFault};
 
-/// Time without a commit after which a stall is published.
-const PUBLISH_DELAY: Duration = Duration::from_secs(5);
-/// Time for which a test write must hang before the disk counts as faulty.
-pub const DISK_HANG_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time for which a disk can already have hung when the next test write starts and is sampled.
-const DISK_DETECTION_DELAY: Duration = Duration::from_secs(5);
 /// Time for which DDL may run on a full disk. It usually fails sooner, and the vote then removes the member. Galera takes
 /// seconds to notice an isolation, and a member that votes meanwhile wins alone and returns with the old table.
 const FULL_DISK_DDL_DELAY: Duration = Duration::from_secs(60);
@@ -104,8 +99,8 @@ impl StallTracker {
         let is_due = match cause {
             _ if *removal == Removal::Done => true,
             StallCause::DiskFull | StallCause::Handover(_) => true,
-            StallCause::LongStatement(_) => now >= *started_at + PUBLISH_DELAY,
-            _ => now >= *progressed_at + PUBLISH_DELAY,
+            StallCause::LongStatement(_) => now >= *started_at + STALL_PUBLISH_DELAY,
+            _ => now >= *progressed_at + STALL_PUBLISH_DELAY,
         };
         let stalled_secs = now.saturating_sub(*started_at).as_secs();
         is_due.then(|| WriteStall { stalled_secs, cause: cause.clone(), removal: removal.clone() })
@@ -172,7 +167,7 @@ impl StallTracker {
         }
         if matches!(stall.cause, StallCause::LongStatement(_)) {
             // A statement can pause for a moment, for example for an fsync.
-            if now < stall.progressed_at + PUBLISH_DELAY {
+            if now < stall.progressed_at + STALL_PUBLISH_DELAY {
                 return None;
             }
             (stall.started_at, stall.removal) = (stall.progressed_at, Removal::Pending);
@@ -184,15 +179,15 @@ impl StallTracker {
         };
         let stops_writes = sample.wsrep.as_ref().is_some_and(|wsrep| wsrep.flow_control_requested);
         let may_blame_reader = sample.is_standby && stops_writes && matches!(stall.cause, StallCause::Lock(_));
-        if may_blame_reader && !stall.has_ended_sessions && now >= stall.progressed_at + PUBLISH_DELAY {
+        if may_blame_reader && !stall.has_ended_sessions && now >= stall.progressed_at + STALL_PUBLISH_DELAY {
             stall.has_ended_sessions = true;
             return Some(StallCommand::EndReaderSessions);
         }
         let timeout = match stall.cause {
             StallCause::Handover(_) => Duration::ZERO,
             StallCause::DiskFull if sample.is_ddl_in_progress => FULL_DISK_DDL_DELAY,
-            StallCause::DiskFull => PUBLISH_DELAY,
-            _ => timeout.max(PUBLISH_DELAY),
+            StallCause::DiskFull => STALL_PUBLISH_DELAY,
+            _ => timeout.max(STALL_PUBLISH_DELAY),
         };
         (now >= stall.progressed_at + timeout).then_some(StallCommand::CheckRemoval)
     }

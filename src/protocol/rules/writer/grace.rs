@@ -3,7 +3,7 @@
 //! 1. The writer serves as usual, until the transactions that were open at the start have ended. A long transaction
 //!    therefore delays the handover, but no other client. This part also outlasts whatever would keep the server from
 //!    becoming read-only: the rollback of a large transaction, and sessions that cannot be ended.
-//! 2. The proxies hold new clients, until the transactions that were open by then have ended, or for `LAST_PART`. A
+//! 2. The proxies hold new clients, until the transactions that were open by then have ended, or for `LAST_GRACE_PART`. A
 //!    planned handover meanwhile ends each session as soon as it is idle, which a pool that tests its connections hides
 //!    from the application.
 
@@ -12,10 +12,11 @@ use std::time::Duration;
 
 use galera::processlist::ProcesslistSession;
 
+use crate::timers::LAST_GRACE_PART;
+
 /// InnoDB refreshes `INNODB_TRX` only after it has not been read for 100 ms. One interval also lets the proxies notice
 /// the handover, and short sessions disconnect.
 pub const SAMPLE_INTERVAL: Duration = Duration::from_millis(105);
-const LAST_PART: Duration = Duration::from_secs(1);
 /// A kill takes a fraction of a millisecond, in which the sessions after it in the sample can become busy.
 const MAX_IDLE_KILLS_PER_SAMPLE: usize = 20;
 /// Number of changed rows from which a rollback would noticeably extend the clients' pause.
@@ -204,7 +205,7 @@ impl SessionGrace {
         let part = self.current_part.get_or_insert_with(new_part);
         part.awaited.retain(|key| open.contains(key));
         part.sampled_at = now;
-        let limit = if self.holds_new_clients { LAST_PART } else { self.first_part.unwrap_or_default() };
+        let limit = if self.holds_new_clients { LAST_GRACE_PART } else { self.first_part.unwrap_or_default() };
         let elapsed = now.saturating_sub(part.started_at);
         let has_time = elapsed < limit;
         let sessions = sample.sessions.iter().filter(|_| !self.holds_new_clients);

@@ -8,14 +8,12 @@ use std::time::Duration;
 
 use super::HandoverReason;
 use crate::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
+use crate::timers::{FIRST_HANDOVER_RETRY_DELAY, HANDOVER_TIMEOUT};
 use crate::types::stall::WriterFault;
 
 /// Time for which the writer must fail its health check before it hands over.
 const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
-/// Time that a handover after a fault may take. It usually takes a fraction of a second.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for which a writer serves again after a failed handover. It doubles, because each attempt disconnects the clients.
-const FIRST_RETRY_DELAY: Duration = Duration::from_secs(5);
+/// The delay between attempts doubles up to this, because each one disconnects the clients.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 
 /// What an agent knows about its member without asking the server.
@@ -92,7 +90,7 @@ impl HandoverTracker {
 
     /// Records that the writer serves again, because it could not close or no member took the role.
     pub fn on_attempt_failed(&mut self, now: Duration) {
-        self.retry_delay = (2 * self.retry_delay).clamp(FIRST_RETRY_DELAY, MAX_RETRY_DELAY);
+        self.retry_delay = (2 * self.retry_delay).clamp(FIRST_HANDOVER_RETRY_DELAY, MAX_RETRY_DELAY);
         self.retry_at = now + self.retry_delay;
     }
 

@@ -22,14 +22,9 @@ mod tests;
 
 use std::time::Duration;
 
+use crate::timers::{CLAIM_DELAY_PER_RANK, PROXY_CONTACT_DELAY};
 use crate::types::stall::WriterFault;
 use crate::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus, WriterView};
-
-/// Time for which no proxy must have reached the writer, and some proxy must have reached its successor, before the role
-/// moves. Longer than a restart of the proxies, and than Galera takes to exclude a partitioned writer.
-pub const PROXY_CONTACT_DELAY: Duration = Duration::from_secs(15);
-/// Time that each candidate for a vacant role leaves to the better one before it.
-pub const CLAIM_DELAY_PER_RANK: Duration = Duration::from_secs(1);
 
 /// Why a writer that could stay open hands over its role. If several apply, the first is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, displaydoc::Display)]

@@ -96,6 +96,13 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'engine_config.max_connections' => 900 }, /\Aengine_config: is a pxc-release property/],
       [{ 'provider_options' => { 'evs.suspect_timeout' => '5s' } },
        /\Aprovider_options.evs.suspect_timeout: expected an ISO 8601 duration/],
+      *%w[keepalive inactive_check join_retrans].map do |name|
+        [{ 'provider_options' => { "evs.#{name}_period" => 'PT3S' } }, /#{name}_period: .* network_profile/]
+      end,
+      *%w[PT30S PT1M PT2S].map do |value|
+        [{ 'provider_options' => { 'evs.suspect_timeout' => value } }, /suspect_timeout: expected PT5S to PT13S/]
+      end,
+      [{ 'provider_options' => { 'evs.inactive_timeout' => 'PT20S' } }, /inactive_timeout: expected PT15S to PT19S/],
       *%w[log-bin skip-log-bin loose_disable_log_bin log_slave_updates log-slave-up].map do |name|
         [mysqld.(name => 'OFF'), /#{name}: must not be set: every member needs its complete binary log/]
       end,

@@ -1,5 +1,5 @@
-//! The thread that takes the local member out of the cluster while it blocks the others. [`protocol::rules::stall`]
-//! decides. The thread waits neither for the persistent disk nor for the observer, because both may hang.
+//! The thread that takes the local member out of the cluster while it blocks the others. It executes the
+//! commands of [`StallWatchdog`]. The thread waits neither for the persistent disk nor for the observer, because both may hang.
 
 mod local_server;
 mod sampler;
@@ -9,13 +9,9 @@ use std::time::Instant;
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
-use host::log;
 use host::program::watchdog;
-use protocol::rules::stall::tracker::{StallCommand, StallSample, StallTracker};
-use protocol::rules::stall::{StalledMember, check_removal};
+use protocol::rules::stall::watchdog::{StallCommand, StallEvent, StallWatchdog};
 use protocol::timers::STALL_SAMPLE_INTERVAL;
-use protocol::types::stall::{StallCause, WriteStall};
-use serde_json::json;
 use tokio::sync::watch;
 
 use self::local_server::LocalServer;
@@ -31,27 +27,28 @@ pub(crate) fn spawn(
     disk_probe: Arc<DiskWriteProbe>,
     publish: watch::Sender<StallStatus>,
 ) -> std::io::Result<()> {
-    let watchdog = StallWatchdog {
+    let config = &agent.member_config;
+    let executor = StallExecutor {
         agent: Arc::clone(agent),
-        server: LocalServer::new(agent.member_config.clone()),
+        server: LocalServer::new(config.clone()),
         sampler: StallSampler::new(Arc::clone(agent), disk_probe),
-        tracker: StallTracker::new(agent.member_config.timeouts.stalled_member),
+        watchdog: StallWatchdog::new(config.instance.clone(), config.timeouts.stalled_member),
         publish,
         origin: Instant::now(),
     };
-    std::thread::Builder::new().name("stall".into()).spawn(move || watchdog.run()).map(drop)
+    std::thread::Builder::new().name("stall".into()).spawn(move || executor.run()).map(drop)
 }
 
-struct StallWatchdog {
+struct StallExecutor {
     agent: Arc<AgentState>,
     server: LocalServer,
     sampler: StallSampler,
-    tracker: StallTracker,
+    watchdog: StallWatchdog,
     publish: watch::Sender<StallStatus>,
     origin: Instant,
 }
 
-impl StallWatchdog {
+impl StallExecutor {
     fn run(mut self) {
         let mut failures = FailureLog::of_stall();
         loop {
@@ -63,98 +60,54 @@ impl StallWatchdog {
 
     fn poll(&mut self) -> Result<()> {
         match self.sampler.sample(&mut self.server) {
-            Ok(Some(sample)) => self.on_sample(&sample),
-            Ok(None) => {
-                self.tracker.on_server_down(self.origin.elapsed());
-                self.publish_stall();
-                Ok(())
-            }
-            // The tracker keeps its state. But the fault that fails the queries may be what keeps a writer from closing.
-            Err(error) => match self.sampler.sample_without_server() {
-                sample if sample.overdue_handover.is_some() => self.on_sample(&sample).and(Err(error)),
-                _ => Err(error),
-            },
-        }
-    }
-
-    fn on_sample(&mut self, sample: &StallSample) -> Result<()> {
-        let command = self.tracker.on_sample(sample, self.origin.elapsed());
-        match command.zip(self.publish_stall()) {
-            None => Ok(()),
-            Some((StallCommand::CheckRemoval, stall)) => self.leave_if_allowed(sample, &stall),
-            Some((StallCommand::StayOut, stall)) => self.leave(sample, &stall),
-            Some((StallCommand::EndReaderSessions, stall)) => self.end_reader_sessions(stall.cause.to_string()),
-            Some((StallCommand::RestartServer, _)) => self.kill_server("ending its sessions did not unblock it".into()),
-            Some((StallCommand::RestartToFreeDisk, _)) => {
-                self.kill_server("temporary tables have filled the disk".into())
-            }
-            Some((StallCommand::Rejoin, _)) => {
-                self.server.rejoin()?;
-                self.agent.report(|journal| {
-                    log::info("stall.ended", &[]);
-                    journal.record_event("stall.ended", json!({}));
-                });
-                Ok(())
+            Ok(sample) => self.dispatch(sample.map_or(StallEvent::ServerDown, StallEvent::Sampled)),
+            Err(error) => {
+                self.dispatch(StallEvent::SamplingFailed(self.sampler.sample_without_server())).and(Err(error))
             }
         }
     }
 
-    fn publish_stall(&self) -> Option<WriteStall> {
-        let stall = self.tracker.stall(self.origin.elapsed());
+    fn dispatch(&mut self, event: StallEvent) -> Result<()> {
+        let mut next = Some(event);
+        while let Some(event) = next.take() {
+            let commands = self.watchdog.handle(event, self.origin.elapsed());
+            self.publish_stall();
+            for command in commands {
+                next = self.execute(command)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn execute(&mut self, command: StallCommand) -> Result<Option<StallEvent>> {
+        let config = &self.agent.member_config;
+        match command {
+            StallCommand::PollPeers => {
+                let others = AgentClient::from_config(config).poll_members(&config.self_and_peers()?.1);
+                return Ok(Some(StallEvent::PeersPolled(others)));
+            }
+            StallCommand::Isolate => {
+                let to_event = |error| StallEvent::IsolationFailed(format!("{error:#}"));
+                return Ok(Some(self.server.isolate().map_or_else(to_event, |()| StallEvent::Isolated)));
+            }
+            StallCommand::Rejoin => self.server.rejoin()?,
+            StallCommand::EndApplicationSessions => {
+                ServerGate::connect(config)?.map_or(Ok(()), |mut gate| gate.end_application_sessions())?
+            }
+            StallCommand::ReleaseLocks => ServerGate::connect(config)?.map_or(Ok(()), ServerGate::release_locks)?,
+            StallCommand::KillServer => self.server.kill()?,
+            StallCommand::Log(event) => self.agent.report(event),
+        }
+        Ok(None)
+    }
+
+    fn publish_stall(&self) {
+        let stall = self.watchdog.stall(self.origin.elapsed());
         self.publish.send_modify(|status| {
-            status.current.clone_from(&stall);
             if let Some(removed) = stall.as_ref().filter(|stall| stall.is_removed()) {
                 status.last_removal = Some((Instant::now(), removed.cause.clone()));
             }
+            status.current = stall;
         });
-        stall
-    }
-
-    fn leave_if_allowed(&mut self, sample: &StallSample, stall: &WriteStall) -> Result<()> {
-        let config = &self.agent.member_config;
-        let own = StalledMember {
-            name: &config.instance,
-            stall,
-            wsrep: sample.wsrep.as_ref(),
-            is_writer: sample.is_writer,
-            in_maintenance: self.agent.is_in_maintenance(),
-        };
-        let others = AgentClient::from_config(config).poll_members(&config.self_and_peers()?.1);
-        let leaves = self.tracker.on_removal_checked(check_removal(&own, &others), self.origin.elapsed());
-        self.publish_stall();
-        if leaves { self.leave(sample, stall) } else { Ok(()) }
-    }
-
-    fn leave(&mut self, sample: &StallSample, stall: &WriteStall) -> Result<()> {
-        let (cause, reason) = (stall.cause.code(), stall.cause.to_string());
-        self.agent.report(move |journal| {
-            log::error("stall.removed", &[("cause", &cause), ("reason", &reason)]);
-            journal.record_event("stall.removed", json!({"cause": cause, "reason": reason}));
-        });
-        if let Err(error) = self.server.isolate() {
-            return self.kill_server(format!("{error:#}"));
-        }
-        if stall.cause.is_disk() || stall.cause == StallCause::Flapping || sample.wsrep.is_none() {
-            return Ok(());
-        }
-        ServerGate::connect(&self.agent.member_config)?.map_or(Ok(()), ServerGate::release_locks)
-    }
-
-    fn end_reader_sessions(&self, reason: String) -> Result<()> {
-        self.agent.report(move |journal| {
-            log::warn("stall.sessions_ended", &[("reason", &reason)]);
-            journal.record_event("stall.sessions_ended", json!({"reason": reason}));
-        });
-        ServerGate::connect(&self.agent.member_config)?.map_or(Ok(()), ServerGate::end_application_sessions)
-    }
-
-    /// A blocked server does not shut down. monit restarts it, as after any crash.
-    fn kill_server(&mut self, reason: String) -> Result<()> {
-        self.server.kill()?;
-        self.agent.report(move |journal| {
-            log::error("stall.server_killed", &[("reason", &reason)]);
-            journal.record_event("stall.server_killed", json!({"reason": reason}));
-        });
-        Ok(())
     }
 }

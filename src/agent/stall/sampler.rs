@@ -43,10 +43,10 @@ impl StallSampler {
         let agent = Arc::clone(&self.agent);
         let (config, snapshot) = (&agent.member_config, agent.snapshot_of_any_age());
         let observation = snapshot.as_ref().map(|snapshot| &snapshot.observation);
-        let Some(process) = server.find_process().filter(|_| !observation.is_some_and(|o| o.is_server_starting()))
-        else {
+        let Some(process) = server.find_process() else { return Ok(None) };
+        if observation.is_some_and(Observation::is_server_starting) {
             return Ok(None);
-        };
+        }
         let wsrep = match server.query(sql::query_wsrep_status) {
             Ok((None, _)) => return Ok(None),
             Ok((wsrep, _)) => wsrep,
@@ -106,7 +106,7 @@ impl StallSampler {
         StallSample {
             is_writer,
             is_standby: single_writer && !is_writer,
-            overdue_handover: agent.writer.overdue_handover().filter(|_| single_writer),
+            overdue_handover: if single_writer { agent.writer.overdue_handover() } else { None },
             is_ddl_in_progress: observation.is_some_and(|o| o.disk.is_ddl_in_progress()),
             would_restart_make_room: observation.is_some_and(|o| would_restart_make_room(&o.monitoring.host)),
             in_maintenance: agent.is_in_maintenance(),

@@ -14,8 +14,9 @@ use consistency::definitions::DefinitionMonitor;
 use consistency::store::ConsistencyStore;
 use host::config::MemberConfig;
 use host::net::control_socket;
-use host::sql;
 use host::state::journal::Journal;
+use host::{log, sql};
+use protocol::log_event::LogEvent;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::MemberHealth;
 use protocol::rules::stall::must_suspend_writes;
@@ -83,9 +84,15 @@ impl AgentState {
     }
 
     /// Logs and journals an event on another thread, so that a hung disk cannot block the caller.
-    pub(crate) fn report(&self, record: impl FnOnce(Journal) + Send + 'static) {
+    pub(crate) fn report(&self, event: LogEvent) {
         let journal = Journal::for_agent(&self.member_config.paths.state_dir);
-        let _ = std::thread::Builder::new().name("report".into()).spawn(move || record(journal));
+        let record = move || {
+            log::write(&event);
+            if let Some(details) = event.journal_details {
+                journal.record_event(event.name, details);
+            }
+        };
+        let _ = std::thread::Builder::new().name("report".into()).spawn(record);
     }
 
     /// Waits for an observation that starts after this call.

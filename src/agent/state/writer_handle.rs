@@ -2,10 +2,10 @@
 
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
-use protocol::rules::writer::handover::HandoverTracker;
+use protocol::rules::writer::handover::HandoverDeadline;
 use protocol::types::stall::WriterFault;
 use protocol::types::writer::{WriterPhase, WriterStatus};
 use tokio::sync::watch;
@@ -20,10 +20,8 @@ pub(crate) struct WriterHandle {
     /// How often the server had to close because it was outside the primary component.
     pub(crate) cut_offs: Arc<AtomicU64>,
     wake: SyncSender<()>,
-    /// Shared, so that a handover becomes overdue even while the thread waits for the server.
-    handover: Mutex<HandoverTracker>,
-    /// The instant from which the pure timers count.
-    pub(crate) origin: Instant,
+    handover_deadline: Mutex<Option<HandoverDeadline>>,
+    origin: Instant,
 }
 
 impl WriterHandle {
@@ -34,7 +32,7 @@ impl WriterHandle {
             requests: WriterRequests::default(),
             cut_offs: Arc::default(),
             wake,
-            handover: Mutex::default(),
+            handover_deadline: Mutex::default(),
             origin: Instant::now(),
         };
         (handle, WriterChannels { publish, wakeups })
@@ -46,13 +44,18 @@ impl WriterHandle {
         let _ = self.wake.try_send(());
     }
 
-    pub(crate) fn handover(&self) -> MutexGuard<'_, HandoverTracker> {
-        self.handover.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Returns the time for the pure timers.
+    pub(crate) fn now(&self) -> Duration {
+        self.origin.elapsed()
+    }
+
+    pub(crate) fn set_handover_deadline(&self, deadline: Option<HandoverDeadline>) {
+        *self.handover_deadline.lock().unwrap_or_else(PoisonError::into_inner) = deadline;
     }
 
     /// Returns the fault for which this member should have handed over the role by now.
     pub(crate) fn overdue_handover(&self) -> Option<WriterFault> {
-        self.handover().overdue(self.origin.elapsed())
+        self.handover_deadline.lock().unwrap_or_else(PoisonError::into_inner).and_then(|it| it.overdue(self.now()))
     }
 
     pub(crate) fn may_be_open(&self) -> bool {

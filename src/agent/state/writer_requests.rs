@@ -4,6 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use host::agent_api::routes::{DrainClientsBody, WRITER_WAIT};
+use protocol::rules::writer::election::DrainRequest;
 use protocol::rules::writer::proxy_contact;
 use protocol::timers::DRAIN_CLIENTS_LEASE;
 use protocol::types::writer::ProxyContact;
@@ -21,13 +22,6 @@ struct RequestState {
     reached_at: Option<Instant>,
     /// Whether a proxy reached the member at the last poll, and since when that has been so.
     contact: Option<(bool, Instant)>,
-}
-
-/// A request to keep the writer role away from this member.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DrainRequest {
-    pub(crate) successor: Option<String>,
-    pub(crate) grace: Duration,
 }
 
 impl WriterRequests {

@@ -9,9 +9,9 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, WriterStatusResponse};
 use host::config::MemberConfig;
 use host::mariadbd::eviction::is_crash_recorded;
+use protocol::rules::writer::election::FAST_POLL_INTERVAL;
 use protocol::types::writer::{ViewNode, WriterPhase};
 
-use super::FAST_POLL_INTERVAL;
 use crate::failure_log::FailureLog;
 
 pub(super) struct LostHolder {

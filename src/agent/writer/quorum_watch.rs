@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::Context;
 use host::sql;
 use mysql::Conn;
+use protocol::rules::writer::election::POLL_INTERVAL;
 
-use super::POLL_INTERVAL;
 use crate::failure_log::FailureLog;
 use crate::state::AgentState;
 
@@ -28,8 +28,11 @@ pub(super) fn spawn(agent: &Arc<AgentState>) -> std::io::Result<Arc<AtomicBool>>
             let result = if agent.writer.may_be_open() { has_no_weight(&agent, &mut connection) } else { Ok(false) };
             // After a failure the flag keeps its value. The health check covers a server that does not answer.
             let is_lost = failures.check(result.map_err(sql::to_readable_error).context("could not check the quorum"));
-            if is_lost.is_some_and(|is_lost| !shared.swap(is_lost, Ordering::Relaxed) && is_lost) {
-                agent.writer.expect_change();
+            if let Some(is_lost) = is_lost {
+                let was_lost = shared.swap(is_lost, Ordering::Relaxed);
+                if is_lost && !was_lost {
+                    agent.writer.expect_change();
+                }
             }
             std::thread::sleep(POLL_INTERVAL);
         }

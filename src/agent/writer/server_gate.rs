@@ -235,7 +235,7 @@ impl ServerGate {
     }
 
     /// Ends the sessions that a handover would end. The process list does not show which of them holds a lock.
-    pub(crate) fn end_application_sessions(mut self) -> Result<()> {
+    pub(crate) fn end_application_sessions(&mut self) -> Result<()> {
         self.without_wsrep(|gate| gate.end_sessions(ProcesslistSession::is_application))
     }
 

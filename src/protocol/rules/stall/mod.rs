@@ -21,6 +21,7 @@ pub mod progress;
 #[cfg(test)]
 mod tests;
 pub mod tracker;
+pub mod watchdog;
 
 use std::time::Duration;
 

@@ -56,7 +56,7 @@ pub fn find_obstacle(activity: &ReplicationActivity) -> Option<StallCause> {
     let may_write = |s: &&ProcesslistSession| s.command != "Binlog Dump" && s.leading_keywords(1) != "SELECT";
     let other_work = sessions().filter(may_write).find(is_working).map(as_running).or(flushing);
     // No client waits for a member that has left, so the lock's holder gets time to roll back.
-    let lock = lock.filter(|_| !(activity.is_draining_queue && other_work.is_some()));
+    let lock = if activity.is_draining_queue && other_work.is_some() { None } else { lock };
     Some(replicating().find(is_working).map(as_running).or(lock).or(other_work).unwrap_or(StallCause::Unknown))
 }
 

@@ -2,7 +2,7 @@ use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
 use super::dropouts::DropoutCounter;
-use super::tracker::{StallCommand, StallSample, StallTracker};
+use super::tracker::{StallDecision, StallSample, StallTracker};
 use super::*;
 use crate::fixtures::*;
 use crate::rules::leave::check_leave;
@@ -175,7 +175,7 @@ fn first_command(
     tracker: &mut StallTracker,
     from: u64,
     sample: impl Fn(u64) -> StallSample,
-) -> Option<(u64, StallCommand)> {
+) -> Option<(u64, StallDecision)> {
     (0..900).find_map(|at| Some((at, tracker.on_sample(&sample(at), Duration::from_secs(from + at))?)))
 }
 
@@ -213,13 +213,13 @@ fn timeout_runs_from_the_last_progress() {
     ];
     check_all_rows(rows, |(sample, timeout, expected, case)| {
         let found = first_command(&mut StallTracker::new(timeout), 100, sample);
-        assert_eq!(found, expected.map(|at| (at, StallCommand::CheckRemoval)), "{case}");
+        assert_eq!(found, expected.map(|at| (at, StallDecision::CheckRemoval)), "{case}");
     });
 }
 
 #[test]
 fn readers_of_a_blocked_standby_are_disconnected_once_before_it_leaves() {
-    use StallCommand::{CheckRemoval, EndReaderSessions};
+    use StallDecision::{CheckRemoval, EndReaderSessions};
     let locked = StallSample { is_standby: true, ..blocked_by(StallCause::Lock(String::new())) };
     let rows = [
         (locked.clone(), TIMEOUT, vec![(5, EndReaderSessions), (15, CheckRemoval)], "a dump"),
@@ -247,21 +247,21 @@ fn removed_member_returns_once_it_can_apply_and_is_closed() {
     let full_of_temporary_tables =
         StallSample { would_restart_make_room: true, ..isolated(Some(StallCause::DiskFull)) };
     let rows = [
-        (isolated(None), Some((10, StallCommand::Rejoin))),
-        (StallSample { is_writer: true, ..isolated(None) }, Some((60, StallCommand::RestartServer))),
-        (with_queue, Some((60, StallCommand::RestartServer))),
-        (isolated(Some(StallCause::Unknown)), Some((60, StallCommand::RestartServer))),
+        (isolated(None), Some((10, StallDecision::Rejoin))),
+        (StallSample { is_writer: true, ..isolated(None) }, Some((60, StallDecision::RestartServer))),
+        (with_queue, Some((60, StallDecision::RestartServer))),
+        (isolated(Some(StallCause::Unknown)), Some((60, StallDecision::RestartServer))),
         (StallSample { in_maintenance: true, ..isolated(Some(StallCause::Unknown)) }, None),
         (isolated(Some(StallCause::LongStatement(String::new()))), None),
         (isolated(Some(StallCause::DiskFull)), None),
         (StallSample { is_unreachable: true, ..isolated(None) }, None),
-        (StallSample { is_unreachable: true, is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),
-        (full_of_temporary_tables.clone(), Some((10, StallCommand::RestartToFreeDisk))),
+        (StallSample { is_unreachable: true, is_needed: true, ..isolated(None) }, Some((0, StallDecision::Rejoin))),
+        (full_of_temporary_tables.clone(), Some((10, StallDecision::RestartToFreeDisk))),
         (StallSample { in_maintenance: true, ..full_of_temporary_tables }, None),
-        (StallSample { is_needed: true, ..isolated(None) }, Some((0, StallCommand::Rejoin))),
+        (StallSample { is_needed: true, ..isolated(None) }, Some((0, StallDecision::Rejoin))),
         (
             StallSample { wsrep: throttling(8).map(|w| w.with_self_isolation(true)), ..isolated(None) },
-            Some((60, StallCommand::Rejoin)),
+            Some((60, StallDecision::Rejoin)),
         ),
     ];
     check_all_rows(rows, |(sample, expected)| {
@@ -277,7 +277,7 @@ fn backoff_doubles_until_an_hour_passes_without_a_removal() {
     let mut tracker = StallTracker::new(TIMEOUT);
     for (at, backoff) in [(100, 10), (200, 20), (300, 40), (3900, 10)] {
         remove(&mut tracker, at);
-        assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((backoff, StallCommand::Rejoin)));
+        assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((backoff, StallDecision::Rejoin)));
     }
 }
 
@@ -307,10 +307,10 @@ fn member_stays_out_when_it_drops_out_for_the_third_time() {
     check_all_rows(rows, |(period, views, in_maintenance, timeout, expected, case)| {
         let mut tracker = StallTracker::new(timeout);
         let found = first_command(&mut tracker, 0, |at| StallSample { in_maintenance, ..flapping(at, period, views) });
-        assert_eq!(found, expected.map(|at| (at, StallCommand::StayOut)), "{case}");
+        assert_eq!(found, expected.map(|at| (at, StallDecision::StayOut)), "{case}");
         if let Some(at) = expected {
             assert!(tracker.stall(Duration::from_secs(at)).unwrap().is_removed());
-            assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((60, StallCommand::Rejoin)));
+            assert_eq!(first_command(&mut tracker, at, |_| isolated(None)), Some((60, StallDecision::Rejoin)));
             assert_eq!(first_command(&mut tracker, at + 60, |_| flapping(7, 14, 2)), None, "the link is still down");
         }
     });
@@ -333,7 +333,7 @@ fn removed_member_is_needed_if_the_others_cannot_commit() {
 
 #[test]
 fn restarted_agent_brings_a_removed_member_back() {
-    assert_eq!(first_command(&mut StallTracker::new(TIMEOUT), 0, |_| isolated(None)), Some((0, StallCommand::Rejoin)));
+    assert_eq!(first_command(&mut StallTracker::new(TIMEOUT), 0, |_| isolated(None)), Some((0, StallDecision::Rejoin)));
 }
 
 #[test]

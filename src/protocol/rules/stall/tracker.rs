@@ -34,7 +34,7 @@ pub struct StallSample {
     pub has_committed: bool,
     /// What the next commit waits for; `None` if no write is waiting.
     pub obstacle: Option<StallCause>,
-    /// See [`HandoverTracker::overdue`](crate::rules::writer::handover::HandoverTracker::overdue).
+    /// See [`HandoverDeadline`](crate::rules::writer::handover::HandoverDeadline).
     pub overdue_handover: Option<WriterFault>,
     pub is_ddl_in_progress: bool,
     /// See [`would_restart_make_room`](crate::rules::disk_reserve::would_restart_make_room).
@@ -48,7 +48,7 @@ pub struct StallSample {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StallCommand {
+pub enum StallDecision {
     /// Publish the stall, poll the peers, and pass the result of [`super::check_removal`] to the tracker.
     CheckRemoval,
     /// End the application sessions of a standby, one of which probably holds the lock that stops all writes.
@@ -106,7 +106,7 @@ impl StallTracker {
         is_due.then(|| WriteStall { stalled_secs, cause: cause.clone(), removal: removal.clone() })
     }
 
-    pub fn on_sample(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
+    pub fn on_sample(&mut self, sample: &StallSample, now: Duration) -> Option<StallDecision> {
         // The commits of a server that does not answer are inferred from its peers, and may be ten seconds old.
         if sample.has_committed && sample.wsrep.is_some() {
             self.committed_at = now;
@@ -126,7 +126,7 @@ impl StallTracker {
             self.current =
                 Some(TrackedStall { removal: Removal::Done, ..TrackedStall::new(now, StallCause::Flapping) });
             self.start_backoff(FIRST_FLAPPING_BACKOFF, now);
-            return Some(StallCommand::StayOut);
+            return Some(StallDecision::StayOut);
         }
         let command = if self.is_removed() {
             self.on_sample_while_removed(sample, now)
@@ -134,18 +134,18 @@ impl StallTracker {
             self.on_sample_while_member(sample, now)
         };
         // The check of a removal publishes its own refusal, and a member may always return.
-        let is_allowed_in_maintenance = matches!(command, Some(StallCommand::CheckRemoval | StallCommand::Rejoin));
-        command.filter(|_| is_allowed_in_maintenance || !sample.in_maintenance)
+        let is_allowed_in_maintenance = matches!(command, Some(StallDecision::CheckRemoval | StallDecision::Rejoin));
+        if sample.in_maintenance && !is_allowed_in_maintenance { None } else { command }
     }
 
     fn is_removed(&self) -> bool {
         self.current.as_ref().is_some_and(|stall| stall.removal == Removal::Done)
     }
 
-    fn on_sample_while_member(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
+    fn on_sample_while_member(&mut self, sample: &StallSample, now: Duration) -> Option<StallDecision> {
         let previous = self.current.take();
         // A successor could not open during a schema change either.
-        let handover = sample.overdue_handover.filter(|_| !sample.is_ddl_in_progress).map(StallCause::Handover);
+        let handover = if sample.is_ddl_in_progress { None } else { sample.overdue_handover.map(StallCause::Handover) };
         let cause = sample.obstacle.clone().filter(|cause| can_block_cluster(sample, cause)).or(handover)?;
         let started_at = match cause {
             StallCause::DiskFault(_) => {
@@ -181,7 +181,7 @@ impl StallTracker {
         let may_blame_reader = sample.is_standby && stops_writes && matches!(stall.cause, StallCause::Lock(_));
         if may_blame_reader && !stall.has_ended_sessions && now >= stall.progressed_at + STALL_PUBLISH_DELAY {
             stall.has_ended_sessions = true;
-            return Some(StallCommand::EndReaderSessions);
+            return Some(StallDecision::EndReaderSessions);
         }
         let timeout = match stall.cause {
             StallCause::Handover(_) => Duration::ZERO,
@@ -189,10 +189,10 @@ impl StallTracker {
             StallCause::DiskFull => STALL_PUBLISH_DELAY,
             _ => timeout.max(STALL_PUBLISH_DELAY),
         };
-        (now >= stall.progressed_at + timeout).then_some(StallCommand::CheckRemoval)
+        (now >= stall.progressed_at + timeout).then_some(StallDecision::CheckRemoval)
     }
 
-    fn on_sample_while_removed(&mut self, sample: &StallSample, now: Duration) -> Option<StallCommand> {
+    fn on_sample_while_removed(&mut self, sample: &StallSample, now: Duration) -> Option<StallDecision> {
         let stall = self.current.as_mut()?;
         let has_disk_fault = sample.obstacle.as_ref().is_some_and(StallCause::is_disk);
         let is_progressing = sample.has_committed || matches!(sample.obstacle, Some(StallCause::LongStatement(_)));
@@ -206,13 +206,13 @@ impl StallTracker {
         let may_return = sample.is_needed || (now >= self.removed_at + self.backoff && !sample.is_unreachable);
         if sample.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) {
             // If this lasts, an agent has died between changing its marker file and `gmcast.isolate`. Clear both.
-            (now >= self.removed_at + RESTART_DELAY).then_some(StallCommand::Rejoin)
+            (now >= self.removed_at + RESTART_DELAY).then_some(StallDecision::Rejoin)
         } else if can_rejoin {
-            may_return.then_some(StallCommand::Rejoin)
+            may_return.then_some(StallDecision::Rejoin)
         } else if sample.obstacle == Some(StallCause::DiskFull) && sample.would_restart_make_room {
-            may_return.then_some(StallCommand::RestartToFreeDisk)
+            may_return.then_some(StallDecision::RestartToFreeDisk)
         } else {
-            (now >= stall.progressed_at + RESTART_DELAY).then_some(StallCommand::RestartServer)
+            (now >= stall.progressed_at + RESTART_DELAY).then_some(StallDecision::RestartServer)
         }
     }
 

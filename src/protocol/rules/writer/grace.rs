@@ -208,8 +208,8 @@ impl SessionGrace {
         let limit = if self.holds_new_clients { LAST_GRACE_PART } else { self.first_part.unwrap_or_default() };
         let elapsed = now.saturating_sub(part.started_at);
         let has_time = elapsed < limit;
-        let sessions = sample.sessions.iter().filter(|_| !self.holds_new_clients);
-        let blockers: Vec<(u64, Blocker)> = sessions.filter_map(|s| Some((s.id, sample.classify(s)?))).collect();
+        let sessions = if self.holds_new_clients { &[] } else { sample.sessions.as_slice() };
+        let blockers: Vec<(u64, Blocker)> = sessions.iter().filter_map(|s| Some((s.id, sample.classify(s)?))).collect();
         let rows = |(_, blocker): &(u64, Blocker)| match blocker {
             Blocker::LargeTransaction { changed_rows } => *changed_rows,
             Blocker::Administrator | Blocker::Unkillable => 0,

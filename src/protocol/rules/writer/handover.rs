@@ -1,7 +1,7 @@
 //! The timers of a handover: when a writer wants to give up its role, when it tries again, and when it stops trying.
 //!
 //! A handover uses the writer's SQL connection, its agent and the peers' connections to that agent. Any of them can be the
-//! fault, so a handover after a fault that is [overdue](HandoverTracker::overdue) counts as a [stall](crate::rules::stall),
+//! fault, so a handover after a fault that is [overdue](HandoverDeadline) counts as a [stall](crate::rules::stall),
 //! and the member leaves the cluster.
 
 use std::time::Duration;
@@ -31,6 +31,20 @@ pub struct HandoverFacts<'a> {
     pub awaits_read_only: bool,
 }
 
+/// The time at which a handover after a fault becomes overdue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HandoverDeadline {
+    pub fault: WriterFault,
+    pub at: Duration,
+}
+
+impl HandoverDeadline {
+    /// Returns the fault if the member should have handed over by now.
+    pub fn overdue(self, now: Duration) -> Option<WriterFault> {
+        (now >= self.at).then_some(self.fault)
+    }
+}
+
 /// The handovers of the local member over time. All times are offsets from the same starting instant.
 #[derive(Debug, Default)]
 pub struct HandoverTracker {
@@ -51,10 +65,14 @@ impl HandoverTracker {
         let reason = self.find_reason(facts, now);
         // A closing server rejects queries, which hides the fault from the health check.
         if facts.health.state != HealthState::RejectingQueries || !facts.holds_role {
-            self.fault = reason.filter(|_| facts.holds_role).and_then(|reason| as_fault(reason, &facts.health.state));
+            self.fault = match reason {
+                Some(reason) if facts.holds_role => as_fault(reason, &facts.health.state),
+                _ => None,
+            };
         }
         self.attempted_at = self.fault.and(self.attempted_at);
-        let is_new_request = !std::mem::replace(&mut self.was_draining, facts.is_draining) && facts.is_draining;
+        let is_new_request = facts.is_draining && !self.was_draining;
+        self.was_draining = facts.is_draining;
         if reason.is_none() || !facts.holds_role || is_new_request {
             (self.retry_delay, self.retry_at) = (Duration::ZERO, Duration::ZERO);
         }
@@ -94,9 +112,9 @@ impl HandoverTracker {
         self.retry_at = now + self.retry_delay;
     }
 
-    /// Returns the fault for which the member should have handed over by now.
-    pub fn overdue(&self, now: Duration) -> Option<WriterFault> {
-        self.fault.filter(|_| self.attempted_at.is_some_and(|at| now >= at + HANDOVER_TIMEOUT))
+    /// Returns `None` unless the member is trying to hand over after a fault.
+    pub fn deadline(&self) -> Option<HandoverDeadline> {
+        Some(HandoverDeadline { fault: self.fault?, at: self.attempted_at? + HANDOVER_TIMEOUT })
     }
 }
 
@@ -177,7 +195,7 @@ mod tests {
                     first_attempt.get_or_insert((*at, reason));
                     tracker.on_attempt(secs(*at));
                 }
-                tracker.overdue(secs(*at)).is_some()
+                tracker.deadline().is_some_and(|deadline| secs(*at) >= deadline.at)
             });
             assert_eq!((first_attempt, overdue), (begins, overdue_at), "{case}");
         });
@@ -199,7 +217,11 @@ mod tests {
             tracker.on_attempt(secs(0));
             event(&mut tracker);
             tracker.on_poll(&facts, secs(5));
-            assert_eq!(tracker.overdue(secs(5)).map(HandoverReason::from), expected, "{case}");
+            assert_eq!(
+                tracker.deadline().and_then(|deadline| deadline.overdue(secs(5))).map(HandoverReason::from),
+                expected,
+                "{case}"
+            );
         });
     }
 

@@ -15,6 +15,7 @@
 //! successor first waits for [`WriterFacts::lost_writer_delay`]. The other delays decide which member claims first.
 
 pub mod candidacy;
+pub mod election;
 pub mod grace;
 pub mod handover;
 #[cfg(test)]
@@ -39,6 +40,13 @@ pub enum HandoverReason {
     Unreached,
     /// read-only mode was requested
     ReadOnly,
+}
+
+impl HandoverReason {
+    /// Returns whether clients may suffer until the role has moved.
+    pub fn is_fault(self) -> bool {
+        matches!(self, HandoverReason::Unhealthy | HandoverReason::Unreached)
+    }
 }
 
 impl From<WriterFault> for HandoverReason {
@@ -165,13 +173,13 @@ fn decide_as_writer(facts: &WriterFacts, view: &WriterView) -> WriterAction {
         HandoverReason::Unhealthy | HandoverReason::Unreached => !facts.in_maintenance,
         HandoverReason::ReadOnly => false,
     };
-    let named = facts.requested_successor.filter(|_| reason == HandoverReason::Requested);
+    let named = if reason == HandoverReason::Requested { facts.requested_successor } else { None };
     let is_successor = |peer: &&WriterStatus| match named {
         Some(name) => name == peer.member && peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining),
         None => can_succeed(peer, reason),
     };
     let best = peers_in_view(facts, view).filter(is_successor).min_by_key(|peer| (peer.candidacy, &peer.member));
-    let successor = best.filter(|_| may_move).map(|peer| peer.member.clone());
+    let successor = if may_move { best.map(|peer| peer.member.clone()) } else { None };
     if successor.is_some() || reason == HandoverReason::Stopping {
         WriterAction::HandOver { reason, successor }
     } else if facts.awaits_read_only {

@@ -159,6 +159,7 @@ impl WriterModel {
             peers: &peers,
             candidacy: Some(Candidacy::BEST),
             handover_reason: state.members[i].must_hand_over.then_some(HandoverReason::Stopping),
+            fault: None,
             requested_successor: None,
             in_maintenance: false,
             awaits_read_only: false,

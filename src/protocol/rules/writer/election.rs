@@ -322,6 +322,7 @@ impl WriterElection {
             peers,
             candidacy: self.status.candidacy,
             handover_reason: self.handover_reason,
+            fault: self.handover.fault_reason(),
             requested_successor: if self.server.has_marker {
                 named_successor
             } else {
@@ -405,7 +406,11 @@ impl WriterElection {
             (HandoverReason::ReadOnly, None) => SessionGrace::new(Some(self.settings.drain_grace)),
             (_, None) => SessionGrace::new(None),
         };
-        self.handover.on_attempt(self.now);
+        if reason.is_fault() {
+            self.handover.on_attempt(self.now);
+        } else {
+            self.handover.on_handover_refused();
+        }
         if grace.is_sample_due(self.now) {
             self.commands.push(WriterCommand::SampleSessions);
         }
@@ -519,9 +524,9 @@ impl WriterElection {
             Work::Steps { action, current, .. } if action.steps().get(current) == Some(&WriterStep::SetMarker) => {
                 self.status.phase = WriterPhase::Closed;
             }
-            _ => {}
+            // The fault may be what fails the poll before the handover can begin.
+            _ => self.handover.on_attempt(self.now),
         }
-        self.handover.on_attempt(self.now);
     }
 
     fn on_disconnected(&mut self, has_marker: bool) {

@@ -49,7 +49,9 @@ impl HandoverDeadline {
 #[derive(Debug, Default)]
 pub struct HandoverTracker {
     unhealthy_since: Option<Duration>,
-    /// The reason for the handover, if it is a fault.
+    /// The reason that the last poll would have found without an operator's request.
+    unrequested_reason: Option<HandoverReason>,
+    /// That reason, if it can become overdue.
     fault: Option<WriterFault>,
     /// When the member first tried to hand over for that fault.
     attempted_at: Option<Duration>,
@@ -62,10 +64,11 @@ impl HandoverTracker {
     /// Returns why the member should hand over now, if it is the writer.
     pub fn on_poll(&mut self, facts: &HandoverFacts, now: Duration) -> Option<HandoverReason> {
         self.unhealthy_since = (!facts.health.healthy).then(|| self.unhealthy_since.unwrap_or(now));
-        let reason = self.find_reason(facts, now);
+        let (reason, had_fault) = (self.find_reason(facts, now), self.fault.is_some());
+        self.unrequested_reason = self.find_reason(&HandoverFacts { is_draining: false, ..*facts }, now);
         // A closing server rejects queries, which hides the fault from the health check.
         if facts.health.state != HealthState::RejectingQueries || !facts.holds_role {
-            self.fault = match reason {
+            self.fault = match self.unrequested_reason {
                 Some(reason) if facts.holds_role => as_fault(reason, &facts.health.state),
                 _ => None,
             };
@@ -73,10 +76,17 @@ impl HandoverTracker {
         self.attempted_at = self.fault.and(self.attempted_at);
         let is_new_request = facts.is_draining && !self.was_draining;
         self.was_draining = facts.is_draining;
-        if reason.is_none() || !facts.holds_role || is_new_request {
+        // The failed attempts of a request must not delay the handover after a fault.
+        let is_new_fault = self.fault.is_some() && !had_fault;
+        if reason.is_none() || !facts.holds_role || is_new_request || is_new_fault {
             (self.retry_delay, self.retry_at) = (Duration::ZERO, Duration::ZERO);
         }
         reason.filter(|reason| *reason == HandoverReason::Stopping || now >= self.retry_at)
+    }
+
+    /// See [`WriterFacts::fault`](super::WriterFacts::fault).
+    pub fn fault_reason(&self) -> Option<HandoverReason> {
+        self.unrequested_reason.filter(|reason| reason.is_fault())
     }
 
     fn find_reason(&self, facts: &HandoverFacts, now: Duration) -> Option<HandoverReason> {
@@ -101,7 +111,7 @@ impl HandoverTracker {
         self.attempted_at = self.fault.map(|_| self.attempted_at.unwrap_or(now));
     }
 
-    /// Records that the writer stays although it has a reason to hand over: no member is better, or maintenance mode is on.
+    /// Records that no fault moves the role although the writer has a reason to hand over: no member is better, or maintenance mode is on.
     pub fn on_handover_refused(&mut self) {
         self.attempted_at = None;
     }
@@ -179,7 +189,8 @@ mod tests {
             (unreached(), Some((0, Unreached)), Some(5), "no new connections"),
             (writer(&DONOR), Some((1, Unhealthy)), None, "a donor"),
             (writer(&STOPPING), Some((0, Stopping)), None, "a stop"),
-            (HandoverFacts { is_draining: true, ..unreached() }, Some((0, Requested)), None, "a switchover"),
+            (HandoverFacts { is_draining: true, ..writer(&SERVING) }, Some((0, Requested)), None, "a switchover"),
+            (HandoverFacts { is_draining: true, ..unreached() }, Some((0, Requested)), Some(5), "a fault meanwhile"),
             (
                 HandoverFacts { awaits_read_only: true, ..writer(&SERVING) },
                 Some((0, HandoverReason::ReadOnly)),
@@ -237,5 +248,16 @@ mod tests {
         tracker.on_attempt_failed(secs(40));
         tracker.on_poll(&writer(&SERVING), secs(41));
         assert_eq!(tracker.on_poll(&unreached(), secs(42)), Some(Unreached));
+    }
+
+    #[test]
+    fn failed_request_does_not_delay_the_handover_after_a_fault() {
+        let (mut tracker, request) =
+            (HandoverTracker::default(), HandoverFacts { is_draining: true, ..writer(&SERVING) });
+        tracker.on_poll(&request, secs(0));
+        tracker.on_attempt_failed(secs(0));
+        assert_eq!(tracker.on_poll(&request, secs(1)), None);
+        assert_eq!(tracker.on_poll(&HandoverFacts { is_unreached: true, ..request }, secs(2)), Some(Requested));
+        assert_eq!(tracker.fault_reason(), Some(Unreached));
     }
 }

@@ -71,6 +71,8 @@ pub struct WriterFacts<'a> {
     /// `None` if the member fails its health check, or [lacks commits](super::missing_commits).
     pub candidacy: Option<Candidacy>,
     pub handover_reason: Option<HandoverReason>,
+    /// The reason for a handover that is a [fault](HandoverReason::is_fault), even if a request takes precedence.
+    pub fault: Option<HandoverReason>,
     /// The successor that a switchover has named.
     pub requested_successor: Option<&'a str>,
     pub in_maintenance: bool,
@@ -166,27 +168,37 @@ pub fn is_vacant(facts: &WriterFacts) -> bool {
 
 /// A writer keeps its role unless it has a reason to leave and a successor that is better in that respect. The role
 /// therefore does not move back when the old writer recovers. To become read-only, it closes and claims the role again.
+///
+/// A fault that would move the role does so whatever an operator has requested. The request then only chooses among the
+/// members that could take over anyway.
 fn decide_as_writer(facts: &WriterFacts, view: &WriterView) -> WriterAction {
     let Some(reason) = facts.handover_reason else { return WriterAction::StayOpen };
-    let may_move = match reason {
-        HandoverReason::Stopping | HandoverReason::Requested => true,
-        HandoverReason::Unhealthy | HandoverReason::Unreached => !facts.in_maintenance,
-        HandoverReason::ReadOnly => false,
-    };
-    let named = if reason == HandoverReason::Requested { facts.requested_successor } else { None };
-    let is_successor = |peer: &&WriterStatus| match named {
-        Some(name) => name == peer.member && peer.candidacy.is_some_and(|candidacy| !candidacy.is_draining),
-        None => can_succeed(peer, reason),
-    };
-    let best = peers_in_view(facts, view).filter(is_successor).min_by_key(|peer| (peer.candidacy, &peer.member));
-    let successor = if may_move { best.map(|peer| peer.member.clone()) } else { None };
-    if successor.is_some() || reason == HandoverReason::Stopping {
-        WriterAction::HandOver { reason, successor }
+    let mut reasons = facts.fault.into_iter().chain([reason]);
+    if let Some((reason, successor)) = reasons.find_map(|reason| Some((reason, choose_successor(facts, view, reason)?)))
+    {
+        WriterAction::HandOver { reason, successor: Some(successor) }
+    } else if reason == HandoverReason::Stopping {
+        WriterAction::HandOver { reason, successor: None }
     } else if facts.awaits_read_only {
         WriterAction::HandOver { reason: HandoverReason::ReadOnly, successor: None }
     } else {
         WriterAction::StayOpen
     }
+}
+
+fn choose_successor(facts: &WriterFacts, view: &WriterView, reason: HandoverReason) -> Option<String> {
+    let named = if facts.handover_reason == Some(HandoverReason::Requested) { facts.requested_successor } else { None };
+    let is_named = |peer: &WriterStatus| named == Some(peer.member.as_str());
+    let is_successor = |peer: &&WriterStatus| match reason {
+        HandoverReason::Requested if named.is_some() => {
+            is_named(peer) && peer.candidacy.is_some_and(|it| !it.is_draining)
+        }
+        HandoverReason::Stopping | HandoverReason::Requested => can_succeed(peer, reason),
+        HandoverReason::Unhealthy | HandoverReason::Unreached => !facts.in_maintenance && can_succeed(peer, reason),
+        HandoverReason::ReadOnly => false,
+    };
+    let successors = peers_in_view(facts, view).filter(is_successor);
+    successors.min_by_key(|peer| (!is_named(peer), peer.candidacy, &peer.member)).map(|peer| peer.member.clone())
 }
 
 /// Returns whether `peer` would be free of the reason for which the writer hands over.

@@ -38,6 +38,7 @@ fn standby<'a>(view: &'a WriterView, peers: &'a [WriterStatus]) -> WriterFacts<'
         peers,
         candidacy: Some(Candidacy::BEST),
         handover_reason: None,
+        fault: None,
         requested_successor: None,
         in_maintenance: false,
         awaits_read_only: false,
@@ -256,5 +257,23 @@ fn contact_with_the_proxies_counts_as_lasting_after_a_delay() {
     let rows = [(true, 14, New), (true, 15, Lasting), (false, 14, Lost), (false, 15, LastinglyLost)];
     check_all_rows(rows, |(is_reached, seconds, expected)| {
         assert_eq!(proxy_contact(is_reached, Duration::from_secs(seconds)), expected);
+    });
+}
+
+#[test]
+fn request_does_not_keep_a_faulty_writer() {
+    let (view, healthy) = (view(1, &[0, 1, 2]), [closed(0), closed(2)]);
+    let named_is_down = [closed(0), WriterStatus { candidacy: None, ..closed(2) }];
+    let hand_over = |reason, name: &str| WriterAction::HandOver { reason, successor: Some(name.into()) };
+    let rows = [
+        (&healthy, false, hand_over(Unhealthy, "mysql/2")),
+        (&named_is_down, false, hand_over(Unhealthy, "mysql/0")),
+        (&healthy, true, hand_over(Requested, "mysql/2")),
+        (&named_is_down, true, StayOpen),
+    ];
+    check_all_rows(rows, |(peers, in_maintenance, expected)| {
+        let writer = WriterFacts { has_marker: true, is_server_open: true, in_maintenance, ..standby(&view, peers) };
+        let request = WriterFacts { handover_reason: Some(Requested), requested_successor: Some("mysql/2"), ..writer };
+        assert_eq!(decide_writer_action(&WriterFacts { fault: Some(Unhealthy), ..request }), expected);
     });
 }

@@ -98,6 +98,8 @@ assert_shorter!(DRAIN_CLIENTS_RENEWAL_INTERVAL + AGENT_TIMEOUT + DRAIN_CLIENTS_R
 pub const STALL_SAMPLE_INTERVAL: Duration = secs(1);
 /// Time without a commit after which a stall is published.
 pub const STALL_PUBLISH_DELAY: Duration = secs(5);
+/// Time for which a writer whose handover is overdue waits for the stall thread to publish that, before it serves again.
+pub const REMOVAL_CHECK_TIMEOUT: Duration = secs(5);
 /// Time for which a test write must hang before the disk counts as faulty.
 pub const DISK_HANG_TIMEOUT: Duration = secs(10);
 /// Time for which a disk can already have hung when the next test write starts and is sampled.
@@ -107,6 +109,8 @@ pub const IMPAIRMENT_DELAY: Duration = secs(30);
 /// The same for the temporary directory, whose fault no removal ends before the writer hands over.
 pub const TMPDIR_IMPAIRMENT_DELAY: Duration = secs(15);
 
+// An overdue handover is published before the writer stops waiting for that. A sample takes one request to the peers.
+assert_shorter!(STALL_SAMPLE_INTERVAL + AGENT_TIMEOUT < REMOVAL_CHECK_TIMEOUT);
 // Before a member turns its clients away, it knows whether its peers have the same fault.
 assert_shorter!(DISK_HANG_TIMEOUT + DISK_DETECTION_DELAY + STALL_PUBLISH_DELAY < IMPAIRMENT_DELAY);
 // A member that waits for Galera to exclude a silent peer stays healthy.

@@ -2,6 +2,7 @@
 
 use galera::wsrep::WsrepLocalState;
 
+use super::handover::FaultHandover;
 use crate::rules::data_rank::data_rank;
 use crate::rules::health::{HealthState, MemberHealth};
 use crate::rules::missing_commits::lacks_commits_of;
@@ -17,15 +18,17 @@ pub struct CandidacyFacts<'a> {
     pub peer_histories: &'a [&'a EpochHistory],
     pub is_draining: bool,
     pub proxy_contact: ProxyContact,
-    /// Whether the member holds the role, and its [handover](super::handover) is overdue.
-    pub is_handover_overdue: bool,
+    pub fault_handover: FaultHandover,
 }
 
 /// Returns `None` if the member must not claim the role.
 pub fn evaluate_candidacy(facts: &CandidacyFacts) -> Option<Candidacy> {
     let CandidacyFacts { own, health, .. } = *facts;
+    if facts.fault_handover == FaultHandover::Undecided {
+        return None;
+    }
     // An impaired writer is better than none, if no member takes over and it may not leave.
-    let may_reopen = facts.is_handover_overdue && health.state.is_write_impaired();
+    let may_reopen = facts.fault_handover == FaultHandover::Abandoned && health.state.is_write_impaired();
     let is_outranked = health.state == HealthState::Diverged;
     let mut histories = facts.peer_histories.iter().copied().chain([&own.member_state.epoch_history]);
     if !(health.healthy || may_reopen || is_outranked) || histories.any(|known| lacks_commits_of(own, known)) {
@@ -45,40 +48,36 @@ pub fn evaluate_candidacy(facts: &CandidacyFacts) -> Option<Candidacy> {
 mod tests {
     use galera::table_test::check_all_rows;
 
+    use super::FaultHandover::{Abandoned, NotStarted, Undecided};
     use super::*;
     use crate::fixtures::primary_of_three;
 
     #[test]
-    fn unhealthy_member_is_a_candidate_only_if_outranked_or_for_its_own_overdue_role() {
+    fn unhealthy_member_is_a_candidate_only_if_outranked_or_for_its_own_abandoned_handover() {
         let (serving, impaired) =
             (HealthState::Serving { connections_exhausted: false }, HealthState::DiskFault(String::new()));
         let last_resort = Candidacy { is_last_resort: true, ..Candidacy::BEST };
         let unreached = Candidacy { is_unreached_by_proxies: true, ..Candidacy::BEST };
         let rows = [
-            (true, serving.clone(), ProxyContact::New, false, Some(Candidacy::BEST)),
-            (true, serving, ProxyContact::Lost, false, Some(unreached)),
-            (true, HealthState::OutOfRotation, ProxyContact::Lasting, false, Some(last_resort)),
-            (false, impaired.clone(), ProxyContact::Lasting, false, None),
-            (false, impaired, ProxyContact::Lasting, true, Some(last_resort)),
+            (true, serving.clone(), ProxyContact::New, NotStarted, Some(Candidacy::BEST)),
+            (true, serving.clone(), ProxyContact::Lost, Undecided, None),
+            (true, serving, ProxyContact::Lost, NotStarted, Some(unreached)),
+            (true, HealthState::OutOfRotation, ProxyContact::Lasting, NotStarted, Some(last_resort)),
+            (false, impaired.clone(), ProxyContact::Lasting, NotStarted, None),
+            (false, impaired, ProxyContact::Lasting, Abandoned, Some(last_resort)),
             (
                 false,
                 HealthState::Diverged,
                 ProxyContact::Lasting,
-                false,
+                NotStarted,
                 Some(Candidacy { is_outranked: true, ..Candidacy::BEST }),
             ),
-            (false, HealthState::Unresponsive, ProxyContact::Lasting, true, None),
+            (false, HealthState::Unresponsive, ProxyContact::Lasting, Abandoned, None),
         ];
-        check_all_rows(rows, |(healthy, state, proxy_contact, is_handover_overdue, expected)| {
+        check_all_rows(rows, |(healthy, state, proxy_contact, fault_handover, expected)| {
             let (own, health) = (&primary_of_three(0), &MemberHealth { healthy, state });
-            let facts = CandidacyFacts {
-                own,
-                health,
-                peer_histories: &[],
-                is_draining: false,
-                proxy_contact,
-                is_handover_overdue,
-            };
+            let facts =
+                CandidacyFacts { own, health, peer_histories: &[], is_draining: false, proxy_contact, fault_handover };
             assert_eq!(evaluate_candidacy(&facts), expected, "{health:?}");
         });
     }

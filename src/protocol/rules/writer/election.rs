@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::candidacy::{CandidacyFacts, evaluate_candidacy};
 use super::grace::{GraceState, SessionGrace, SessionSample};
-use super::handover::{HandoverDeadline, HandoverFacts, HandoverTracker};
+use super::handover::{FaultHandover, HandoverDeadline, HandoverFacts, HandoverTracker};
 use super::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use crate::log_event::LogEvent;
 use crate::rules::health::MemberHealth;
@@ -277,6 +277,10 @@ impl WriterElection {
         }
     }
 
+    fn fault_handover(&self, agent: &AgentFacts) -> FaultHandover {
+        self.handover.progress(agent.stall.map(|stall| &stall.removal), self.now)
+    }
+
     fn candidacy(&self, agent: &AgentFacts) -> Option<Candidacy> {
         self.server.view.as_ref()?;
         // The periodic poll covers a peer that did not answer when this member became primary.
@@ -287,7 +291,7 @@ impl WriterElection {
             peer_histories: &self.peer_histories.iter().flatten().chain(reported).collect::<Vec<_>>(),
             is_draining: agent.drain_request.is_some(),
             proxy_contact: agent.proxy_contact,
-            is_handover_overdue: self.handover.deadline().is_some_and(|deadline| self.now >= deadline.at),
+            fault_handover: self.fault_handover(agent),
         })
     }
 
@@ -377,6 +381,10 @@ impl WriterElection {
     fn stay_open(&mut self, agent: &AgentFacts) {
         if self.handover_reason.is_some() {
             self.handover.on_handover_refused();
+        }
+        // The attempt to close has failed. The proxies keep holding new clients while the member may still leave.
+        if self.status.phase == WriterPhase::Closing && self.fault_handover(agent) == FaultHandover::Undecided {
+            return;
         }
         (self.status.phase, self.status.successor) = (WriterPhase::Open, None);
         let must_suspend = self.settings.single_writer && agent.must_suspend_writes;

@@ -2,14 +2,14 @@
 //!
 //! A handover uses the writer's SQL connection, its agent and the peers' connections to that agent. Any of them can be the
 //! fault, so a handover after a fault that is [overdue](HandoverDeadline) counts as a [stall](crate::rules::stall),
-//! and the member leaves the cluster.
+//! and the member leaves the cluster. Until that has been refused, the member takes no clients, which it would cut off again.
 
 use std::time::Duration;
 
 use super::HandoverReason;
 use crate::rules::health::{HealthState, LOGIN_TIMEOUT, MemberHealth};
-use crate::timers::{FIRST_HANDOVER_RETRY_DELAY, HANDOVER_TIMEOUT};
-use crate::types::stall::WriterFault;
+use crate::timers::{FIRST_HANDOVER_RETRY_DELAY, HANDOVER_TIMEOUT, REMOVAL_CHECK_TIMEOUT};
+use crate::types::stall::{Removal, WriterFault};
 
 /// Time for which the writer must fail its health check before it hands over.
 const UNHEALTHY_DELAY: Duration = Duration::from_secs(1);
@@ -43,6 +43,16 @@ impl HandoverDeadline {
     pub fn overdue(self, now: Duration) -> Option<WriterFault> {
         (now >= self.at).then_some(self.fault)
     }
+}
+
+/// How far a handover after a fault has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FaultHandover {
+    NotStarted,
+    /// A successor may still open, or the member may leave.
+    Undecided,
+    /// No successor has opened, and the member stays in the cluster.
+    Abandoned,
 }
 
 /// The handovers of the local member over time. All times are offsets from the same starting instant.
@@ -120,6 +130,17 @@ impl HandoverTracker {
     pub fn on_attempt_failed(&mut self, now: Duration) {
         self.retry_delay = (2 * self.retry_delay).clamp(FIRST_HANDOVER_RETRY_DELAY, MAX_RETRY_DELAY);
         self.retry_at = now + self.retry_delay;
+    }
+
+    /// `removal` is that of the stall which the member has published.
+    pub fn progress(&self, removal: Option<&Removal>, now: Duration) -> FaultHandover {
+        let Some(deadline) = self.deadline() else { return FaultHandover::NotStarted };
+        match removal {
+            Some(Removal::Refused(_)) if now >= deadline.at => FaultHandover::Abandoned,
+            // The stall thread publishes nothing during a schema change.
+            None if now >= deadline.at + REMOVAL_CHECK_TIMEOUT => FaultHandover::Abandoned,
+            _ => FaultHandover::Undecided,
+        }
     }
 
     /// Returns `None` unless the member is trying to hand over after a fault.
@@ -233,6 +254,27 @@ mod tests {
                 expected,
                 "{case}"
             );
+        });
+    }
+
+    #[test]
+    fn handover_is_abandoned_only_if_the_member_stays() {
+        use FaultHandover::{Abandoned, NotStarted, Undecided};
+        let mut tracker = HandoverTracker::default();
+        tracker.on_poll(&unreached(), secs(0));
+        assert_eq!(tracker.progress(None, secs(99)), NotStarted);
+        tracker.on_attempt(secs(0));
+        let refused = Some(Removal::Refused(crate::types::stall::RemovalRefused::Quorum));
+        let rows = [
+            (refused.clone(), 4, Undecided),
+            (refused, 5, Abandoned),
+            (Some(Removal::Pending), 99, Undecided),
+            (Some(Removal::Done), 99, Undecided),
+            (None, 9, Undecided),
+            (None, 10, Abandoned),
+        ];
+        check_all_rows(rows, |(removal, at, expected)| {
+            assert_eq!(tracker.progress(removal.as_ref(), secs(at)), expected)
         });
     }
 

@@ -21,6 +21,7 @@ mod coordinator;
 mod effect_order_check;
 mod eviction_check;
 mod galera_sim;
+mod joint_check;
 mod observe;
 mod operator;
 mod proptests;

@@ -186,6 +186,14 @@ RSpec.describe 'the single writer', type: :cluster do
     ctl(writer, 'read-only', 'off')
   end
 
+  it 'fails over while readers lock the writer record' do
+    rows(writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")
+    wait_healthy
+    standbys.each { |member| connect(member).query('BEGIN', 'SELECT * FROM mariadb_galera.writer LOCK IN SHARE MODE') }
+    lab.isolate(writer)
+    wait('a standby to serve', 20) { standbys.include?(served_by('proxy/0')) }
+  end
+
   it 'undoes a manual read_only, and logs the command that stops writes' do
     rows(writer, 'SET GLOBAL read_only = ON')
     wait('the reason') do

@@ -23,6 +23,7 @@ const ER_NO_SUCH_THREAD: u16 = 1094;
 const ER_KILL_DENIED_ERROR: u16 = 1095;
 const ER_UNKNOWN_TABLE: u16 = 1109;
 const ER_NO_SUCH_TABLE: u16 = 1146;
+const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// A claim waits for flow control and schema changes, like any commit.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a thread that uses a gate counts as hung. A statement that times out ends the work of its round.
@@ -84,7 +85,7 @@ impl ServerGate {
             transactions: None,
             is_broken: false,
         };
-        gate.execute("SET SESSION lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;
+        gate.execute("SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;
         Ok(Some(gate))
     }
 
@@ -170,7 +171,13 @@ impl ServerGate {
                  written_by = '{RELEASE}' WHERE id = 1 AND term = {term} AND @@wsrep_on"
             ),
         };
-        self.query::<mysql::Row>(&statement).context("could not claim the role")?;
+        let mut result = self.try_query::<mysql::Row>(&statement);
+        // Any account that can read the record can lock it, also on a read-only server.
+        if result.as_ref().is_err_and(|error| server_error_code(error) == Some(ER_LOCK_WAIT_TIMEOUT)) {
+            self.end_application_sessions().context("could not end the session that locks the writer record")?;
+            result = self.try_query(&statement);
+        }
+        result.map_err(to_readable_error).context("could not claim the role")?;
         ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");
         Ok(())
     }

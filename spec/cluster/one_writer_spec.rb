@@ -186,6 +186,18 @@ RSpec.describe 'the single writer', type: :cluster do
     ctl(writer, 'read-only', 'off')
   end
 
+  it 'begins read-only mode despite a query that looks like DDL' do
+    session = connect('proxy/0')
+    disguised = 'SET STATEMENT /* FOR ALTER */ sql_big_selects = 1 FOR SELECT SLEEP(180)'
+    query = Thread.new { session.query(disguised) rescue Lab::Connection::Lost }
+    wait('the query to run') { rows(writer, 'SHOW PROCESSLIST').flatten.include?('User sleep') }
+    expect(ctl(writer, 'read-only', 'on', limit: 200)).to be_ok
+    expect { connect('proxy/1').query(insert) }.to raise_error(Lab::Connection::Lost, 'ERROR 1290')
+  ensure
+    ctl(writer, 'read-only', 'off')
+    query&.join
+  end
+
   it 'fails over while readers lock the writer record' do
     rows(writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")
     wait_healthy

@@ -122,15 +122,13 @@ impl ProcesslistSession {
     /// Returns whether the session may be running a statement that Galera replicates before it executes it. One that is
     /// killed between those steps fails on this member only.
     ///
-    /// `CREATE TABLE ... SELECT` is an ordinary transaction. A `CREATE TABLE` that only contains the word `SELECT` is told
-    /// from it by time: it does not work for a second.
-    pub fn may_be_in_total_order(&self) -> bool {
-        let copies_rows = self.starts_with_any(&["CREATE TABLE", "CREATE OR REPLACE TABLE"])
-            && self.words().any(|word| word.eq_ignore_ascii_case("SELECT"));
-        let is_working = self.seconds >= 1 && !self.is_waiting();
+    /// The client chooses the text, so that counts only during the statement's first second. After that, such a statement
+    /// either waits, and may be replicated at any moment, or Galera has marked it in `grastate.dat`, which `is_ddl_in_progress` reports.
+    pub fn may_be_in_total_order(&self, is_ddl_in_progress: bool) -> bool {
         // The server lists no statement for a session that is `Busy`.
         let is_unknown = self.command == "Busy";
-        is_unknown || self.state == ISOLATION_WAIT_STATE || (self.is_ddl() && !(copies_rows && is_working))
+        let is_plausible = self.seconds == 0 || is_ddl_in_progress || self.is_waiting();
+        is_unknown || self.state == ISOLATION_WAIT_STATE || (self.is_ddl() && is_plausible)
     }
 
     pub fn is_killed(&self) -> bool {
@@ -285,22 +283,23 @@ mod tests {
     #[test]
     fn only_statements_in_total_order_are_spared() {
         let copy = "CREATE TABLE t AS SELECT * FROM u";
+        let disguised = "SET STATEMENT /* FOR ALTER */ sql_big_selects = 1 FOR SELECT SLEEP(180)";
         let rows = [
-            ("ALTER TABLE t FORCE", 9, "altering table", true),
-            ("TRUNCATE`t`", 0, "", true),
-            ("SET DEFAULT ROLE r", 0, "", true),
-            ("CREATE VIEW v AS SELECT 1", 9, "", true),
-            ("CREATE TABLE t (select_count INT)", 9, "creating table", true),
-            (copy, 0, "Sending data", true),
-            (copy, 9, ISOLATION_WAIT_STATE, true),
-            (copy, 1, "Sending data", false),
-            ("", 0, ISOLATION_WAIT_STATE, true),
-            ("CREATE TEMPORARY TABLE t (c INT)", 0, "", false),
-            ("UPDATE t SET c = 1", 0, "", false),
+            ("ALTER TABLE t FORCE", 9, "altering table", true, true),
+            ("ALTER TABLE t FORCE", 9, "Waiting for TOI DDL", false, true),
+            ("TRUNCATE`t`", 0, "", false, true),
+            ("SET DEFAULT ROLE r", 0, "", false, true),
+            (copy, 0, "Sending data", false, true),
+            (copy, 9, ISOLATION_WAIT_STATE, false, true),
+            (copy, 1, "Sending data", false, false),
+            (disguised, 9, "User sleep", false, false),
+            ("", 0, ISOLATION_WAIT_STATE, false, true),
+            ("CREATE TEMPORARY TABLE t (c INT)", 0, "", true, false),
+            ("UPDATE t SET c = 1", 0, "", true, false),
         ];
-        check_all_rows(rows, |(statement, seconds, state, expected)| {
+        check_all_rows(rows, |(statement, seconds, state, is_ddl_in_progress, expected)| {
             let session = ProcesslistSession { seconds, ..session(7, "app", "Query", state, statement) };
-            assert_eq!(session.may_be_in_total_order(), expected, "{statement}");
+            assert_eq!(session.may_be_in_total_order(is_ddl_in_progress), expected, "{statement}");
         });
     }
 

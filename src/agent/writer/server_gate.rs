@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use galera::node_name::instance_of;
 use galera::processlist::ProcesslistSession;
 use host::config::MemberConfig;
+use host::mariadbd::datadir::DataDir;
 use host::processes::find_mariadbd;
 use host::sql::{self, LossyUtf8Column, quote_literal, to_readable_error};
 use mysql::Conn;
@@ -50,6 +51,7 @@ const VIEW_QUERY: &str = "SELECT m.node_name, m.node_uuid, w.term, w.member, w.n
 pub(crate) struct ServerGate {
     connection: Conn,
     process: ProcessId,
+    datadir: DataDir,
     admin_user: String,
     single_writer: bool,
     manages_events: bool,
@@ -76,6 +78,7 @@ impl ServerGate {
         let mut gate = ServerGate {
             connection,
             process: process.process_id(),
+            datadir: DataDir::new(&server.data_dir),
             admin_user: server.admin_user.clone(),
             single_writer: config.single_writer,
             manages_events: config.event_scheduler,
@@ -286,7 +289,7 @@ impl ServerGate {
         let (started_at, mut last_id) = (Instant::now(), u64::MAX);
         let (mut rolling_back, mut rollbacks_checked_at) = (Vec::<u64>::new(), started_at);
         loop {
-            let mut sessions = self.list_sessions()?;
+            let (mut sessions, is_ddl_in_progress) = self.list_sessions()?;
             sessions.retain(|session| session.id <= last_id && filter(session, &self.admin_user));
             sessions.retain(|session| !(session.is_killed() && rolling_back.contains(&session.id)));
             let Some(newest) = sessions.iter().map(|session| session.id).max() else { return Ok(()) };
@@ -295,7 +298,9 @@ impl ServerGate {
                 "session {newest} is still committing or changing the schema"
             );
             last_id = newest;
-            let killable = sessions.iter().filter(|session| !session.is_killed() && !session.may_be_in_total_order());
+            let killable = sessions
+                .iter()
+                .filter(|session| !session.is_killed() && !session.may_be_in_total_order(is_ddl_in_progress));
             self.kill_sessions(killable.map(|session| session.id))?;
             std::thread::sleep(KILL_POLL_INTERVAL);
             if rollbacks_checked_at.elapsed() >= ROLLBACK_CHECK_INTERVAL {
@@ -320,8 +325,19 @@ impl ServerGate {
         Ok(())
     }
 
-    fn list_sessions(&mut self) -> Result<Vec<ProcesslistSession>> {
-        self.run(sql::show_sessions).map_err(to_readable_error).context("could not list the sessions")
+    /// Also returns whether a statement in total order is running. The disk may hang, so it is read only for a session
+    /// that looks like one.
+    fn list_sessions(&mut self) -> Result<(Vec<ProcesslistSession>, bool)> {
+        let list = |gate: &mut ServerGate| {
+            gate.run(sql::show_sessions).map_err(to_readable_error).context("could not list the sessions")
+        };
+        let sessions = list(self)?;
+        if sessions.iter().all(|session| session.may_be_in_total_order(true) == session.may_be_in_total_order(false)) {
+            return Ok((sessions, false));
+        }
+        let disk = self.datadir.inspect();
+        // The statement may have ended before the file was read.
+        Ok((list(self)?, disk.is_ddl_in_progress() || disk.grastate.content().is_none()))
     }
 
     /// Returns what a handover waits for. None of the queries uses the temporary directory.
@@ -329,14 +345,11 @@ impl ServerGate {
         if !self.single_writer {
             return Ok(SessionSample::default());
         }
+        let (transactions, schema_change_count) = (self.list_transactions()?, self.count_schema_changes()?);
+        let (sessions, is_ddl_in_progress) = self.list_sessions()?;
         // The locks come last, so that a session is killed as soon as possible after it was seen without one.
-        Ok(SessionSample {
-            admin_user: self.admin_user.clone(),
-            transactions: self.list_transactions()?,
-            schema_change_count: self.count_schema_changes()?,
-            sessions: self.list_sessions()?,
-            locks: self.list_locks()?,
-        })
+        let (locks, admin_user) = (self.list_locks()?, self.admin_user.clone());
+        Ok(SessionSample { admin_user, sessions, is_ddl_in_progress, transactions, locks, schema_change_count })
     }
 
     /// Returns a list that is at most [`SAMPLE_INTERVAL`] old.

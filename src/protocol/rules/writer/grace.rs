@@ -41,6 +41,8 @@ pub struct OpenTransaction {
 pub struct SessionSample {
     pub admin_user: String,
     pub sessions: Vec<ProcesslistSession>,
+    /// See [`ProcesslistSession::may_be_in_total_order`].
+    pub is_ddl_in_progress: bool,
     pub transactions: Vec<OpenTransaction>,
     /// `None` if the server does not list them.
     pub locks: Option<Vec<MetadataLock>>,
@@ -113,7 +115,7 @@ impl SessionSample {
         let changed_rows = transaction.map_or(0, |transaction| transaction.changed_rows);
         let is_long = session.seconds >= 1 && !session.statement_prefix.is_empty();
         let is_long_write = is_long && transaction.is_some_and(|transaction| transaction.id != 0);
-        if is_long && session.may_be_in_total_order() {
+        if is_long && session.may_be_in_total_order(self.is_ddl_in_progress) {
             Some(Blocker::Unkillable)
         } else if !is_application {
             let locks_table = self.locks.iter().flatten().any(|l| l.session_id == session.id && l.blocks_read_only);
@@ -251,6 +253,7 @@ mod tests {
         SessionSample {
             admin_user: "vcap".into(),
             sessions: vec![session],
+            is_ddl_in_progress: statement.starts_with("ALTER"),
             transactions: transaction.map(open).into_iter().collect(),
             ..SessionSample::default()
         }
@@ -296,7 +299,7 @@ mod tests {
             })
         };
         // Each row gives the samples, taken every 200 ms.
-        let rows: [(SampleAt, _, _, _, _); 12] = [
+        let rows: [(SampleAt, _, _, _, _); 13] = [
             (|_| None, 0..0, 1, 2, "no transaction"),
             (|at| Some(small(at + 1)), 0..0, 1, 2, "short transactions without a pause"),
             (|at| (at < 4).then(|| small(1)), 0..0, 4, 5, "a transaction that ends in time"),
@@ -308,6 +311,13 @@ mod tests {
             (reading_administrator, 0..0, 1, 2, "an administrator's read lock"),
             (|at| (at < 20).then(import), 0..0, 20, 21, "an import"),
             (|at| (at < 20).then(|| running("app", "ALTER TABLE t", None)), 0..0, 20, 21, "a schema change"),
+            (
+                |_| Some(running("app", "SET STATEMENT /* FOR ALTER */ v=1 FOR DO 1", None)),
+                0..0,
+                1,
+                2,
+                "disguised as one",
+            ),
             (committing, 0..0, 20, 21, "a commit under flow control"),
         ];
         check_all_rows(rows, |(sample_at, killed_in, held_from, ended_at, case)| {

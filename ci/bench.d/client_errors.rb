@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../lab.d/connection'
 require_relative '../test.d/suites/drivers.d/driver_client'
 require_relative 'cluster'
 
@@ -15,10 +16,12 @@ module Bench
     TRANSACTION = 'INSERT INTO requests VALUES (UUID(), SLEEP(0.02))'
     PAUSE_SECONDS = (0.04..0.12)
     CLOUD_CONTROLLER_DEFAULT_TIMEOUT = 3600
-    Failure = Struct.new(:pool, :is_outcome_unknown)
+    Failure = Struct.new(:pool, :is_outcome_unknown, :is_rejection)
+    REJECTION = /\b1047\b|not yet prepared|Unknown command/i
 
-    def initialize(lab, runs: 3, **)
+    def initialize(lab, runs: 3, sessions: 0, **)
       @lab = lab
+      @sessions = sessions
       @runs = runs
       @failures = []
     end
@@ -26,7 +29,7 @@ module Bench
     def run
       user = { 'role' => 'schema', 'databases' => ['shop'], 'password' => 'secret' }
       properties = { 'mariadb.seeded_databases' => %w[ledger shop], 'mariadb.seeded_users.app' => user,
-                     'mariadb.max_connections' => 200 }
+                     'mariadb.max_connections' => 200 + @sessions }
       Cluster.deploy(@lab, 'lan', properties: properties) do |cluster|
         cluster.sql('CREATE TABLE shop.requests (id CHAR(36) PRIMARY KEY, slept INT)')
         cluster.with_client { |writer| with_pools { measure_events(cluster, writer) } }
@@ -41,9 +44,10 @@ module Bench
       results = { 'switchover' => measure(writer, 'switchover', @runs * SWITCHOVERS_PER_RUN, &switchover),
                   'rolling deploy' => measure(writer, 'rolling deploy', @runs, &deploy) }
       puts "#{CLIENTS_PER_POOL} busy connections per pool. An unknown commit is an error during COMMIT."
-      rows = [*pools.keys, 'all'].map do |pool|
+      rows = [*pools.keys, *('no pool' if @sessions.positive?), 'all'].map do |pool|
         [pool, *results.values.map { |failures, pauses| rates(failures, pool, pauses.size) }]
       end
+      rows << ['error 1047, in all runs', *results.values.map { |failures, _| failures.count(&:is_rejection) }]
       rows << ['write pause in seconds, median (maximum)', *results.values.map { |_, pauses| Samples.new(pauses) }]
       Bench.print_table(
         ['Errors (unknown commits) per', *results.map { |event, (_, pauses)| "#{event}, #{pauses.size} runs" }], rows
@@ -86,6 +90,7 @@ module Bench
         raise Lab::Error, "#{client.language}: #{answer}" unless answer == 'ok'
       end
       threads = clients.map { |client| Thread.new { run_transaction(client) until @is_done } }
+      threads += Array.new(@sessions) { Thread.new { run_session until @is_done } }
       yield
     ensure
       @is_done = true
@@ -95,8 +100,20 @@ module Bench
 
     def run_transaction(client)
       answer = client.run_transaction(TRANSACTION)
-      @failures << Failure.new(client.language, client.sent_commit?) unless answer == 'ok'
+      @failures << Failure.new(client.language, client.sent_commit?, answer.match?(REJECTION)) unless answer == 'ok'
       sleep rand(PAUSE_SECONDS)
+    end
+
+    # A client that keeps a transaction open, so that a switchover cannot end it as idle.
+    def run_session
+      session = Lab::Connection.new(@lab, @lab.address(Cluster::PROXY), user: 'app', password: 'secret', timeout: 30)
+      session.query('BEGIN')
+      session.query('SELECT 1 FROM shop.requests LIMIT 1') && sleep(rand(0.1..0.3)) until @is_done
+    rescue Lab::Connection::Lost => e
+      @failures << Failure.new('no pool', false, e.message.match?(REJECTION)) if session
+      sleep rand(0.5..1.5)
+    ensure
+      session&.close
     end
 
     # Lets the clients resolve only healthy proxies, as BOSH DNS does and the lab's name server does not.

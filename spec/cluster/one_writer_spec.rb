@@ -186,6 +186,21 @@ RSpec.describe 'the single writer', type: :cluster do
     ctl(writer, 'read-only', 'off')
   end
 
+  it 'closes the connections of busy clients in a switchover, instead of rejecting their statements' do
+    errors = Array.new(40) do |n|
+      session = connect(proxies[n % 2])
+      # The lock keeps the session from being ended as idle.
+      session.query("DO GET_LOCK('busy #{n}', 0)")
+      Thread.new do
+        loop { session.query('SELECT id, SLEEP(0.01) FROM ledger.accounts') }
+      rescue Lab::Connection::Lost => e
+        e.message
+      end
+    end
+    expect(ctl(writer, 'switchover', limit: 200)).to be_ok
+    expect(errors.map(&:value).tally).not_to include('ERROR 1047')
+  end
+
   it 'begins read-only mode despite a query that looks like DDL' do
     session = connect('proxy/0')
     disguised = 'SET STATEMENT /* FOR ALTER */ sql_big_selects = 1 FOR SELECT SLEEP(180)'

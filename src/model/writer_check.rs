@@ -136,6 +136,7 @@ impl WriterState {
             candidacy: is_candidate.then_some(Candidacy::BEST),
             proxy_contact: ProxyContact::Lasting,
             awaited_rows: 0,
+            is_ending_sessions: false,
             ..WriterStatus::default()
         }
     }

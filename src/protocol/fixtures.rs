@@ -581,6 +581,7 @@ pub fn writer_status(index: u32, writer: Option<u32>) -> WriterStatus {
         candidacy: Some(Candidacy::BEST),
         proxy_contact: ProxyContact::Lasting,
         awaited_rows: 0,
+        is_ending_sessions: false,
         read_only: ReadOnlyMode::Off,
         successor: None,
     }

@@ -65,8 +65,10 @@ pub const HOLD_TIMEOUT: Duration = secs(10);
 /// Time for which a proxy counts a term after its member has stopped reporting one. Terms are not kept for longer,
 /// because a restore lowers them.
 pub const TERM_MEMORY: Duration = secs(20);
-/// The last part of a grace period, in which the proxies hold new clients.
-pub const LAST_GRACE_PART: Duration = secs(1);
+/// The part of a grace period in which the proxies hold new clients, and the others can finish.
+pub const HOLDING_TIMEOUT: Duration = secs(1);
+/// Time that the proxies then get to cut the remaining connections. A client that bypasses them uses it up.
+pub const PROXY_CUT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time after which sessions that have not ended fail the attempt to close.
 pub const CLOSE_TIMEOUT: Duration = secs(5);
 /// Time that a handover after a fault may take. It usually takes a fraction of a second.
@@ -85,11 +87,14 @@ assert_shorter!(MAX_SUSPECT_TIMEOUT + VIEW_AGREEMENT_TIME < PROXY_CONTACT_DELAY)
 assert_shorter!(MAX_INACTIVE_TIMEOUT < TERM_MEMORY);
 // With Galera's default timeouts, clients are held through a failover, and through a handover that fails.
 assert_shorter!(SUSPECT_TIMEOUT + VIEW_AGREEMENT_TIME + MAX_LOST_WRITER_DELAY < HOLD_TIMEOUT);
-assert_shorter!(LAST_GRACE_PART + CLOSE_TIMEOUT < HOLD_TIMEOUT);
+assert_shorter!(HOLDING_TIMEOUT + PROXY_CUT_TIMEOUT + CLOSE_TIMEOUT < HOLD_TIMEOUT);
 // A handover is not overdue because of its own waits, even if only the second candidate claims the role.
-assert_shorter!(LAST_GRACE_PART + CLAIM_DELAY_PER_RANK < HANDOVER_TIMEOUT);
+assert_shorter!(HOLDING_TIMEOUT + PROXY_CUT_TIMEOUT + CLAIM_DELAY_PER_RANK < HANDOVER_TIMEOUT);
 // A switchover outlasts a second attempt.
-assert_shorter!(LAST_GRACE_PART + CLOSE_TIMEOUT + FIRST_HANDOVER_RETRY_DELAY + CLOSE_TIMEOUT < SWITCHOVER_TIMEOUT);
+assert_shorter!(
+    HOLDING_TIMEOUT + PROXY_CUT_TIMEOUT + CLOSE_TIMEOUT + FIRST_HANDOVER_RETRY_DELAY + CLOSE_TIMEOUT
+        < SWITCHOVER_TIMEOUT
+);
 // The lease survives one lost renewal.
 assert_shorter!(DRAIN_CLIENTS_RENEWAL_INTERVAL + AGENT_TIMEOUT + DRAIN_CLIENTS_RENEWAL_INTERVAL < DRAIN_CLIENTS_LEASE);
 

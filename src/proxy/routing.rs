@@ -93,6 +93,9 @@ pub fn choose_route<'a>(members: &[MemberLink<'a>], current: Option<&str>) -> Wr
         None => statuses().find(|status| status.is_open()).map(|status| status.member.as_str()).or(current),
     };
     let Some(link) = members.iter().find(|link| Some(link.name) == writer) else { return WriterRoute::Nowhere };
+    if link.status().is_some_and(|status| status.is_ending_sessions) {
+        return WriterRoute::Nowhere;
+    }
     match (link.report, link.status().map(|status| status.phase), link.is_sql_port_open) {
         // A writer keeps its role while its agent is down.
         (AgentReport::Silent { was_closed: false }, _, true) | (_, Some(WriterPhase::Open), true) => {
@@ -147,7 +150,16 @@ mod tests {
     #[test]
     fn proxy_follows_the_members_and_never_picks_another_writer() {
         let first_in = |phase| AgentReport::Status(WriterStatus { phase, term: Some(1), ..writer_status(0, Some(0)) });
+        let ending =
+            WriterStatus { phase: WriterPhase::Closing, is_ending_sessions: true, ..writer_status(0, Some(0)) };
         let rows = [
+            (
+                [AgentReport::Status(ending), naming(1, 0, 1)],
+                true,
+                None,
+                Nowhere,
+                "the writer is about to reject queries",
+            ),
             ([naming(0, 0, 1), naming(1, 0, 1)], true, None, Serve("mysql/0"), "both agree"),
             ([naming(0, 0, 1), naming(1, 1, 2)], true, Some("mysql/0"), Serve("mysql/1"), "the old writer hangs"),
             ([first_in(WriterPhase::Closing), naming(1, 0, 1)], true, None, Finish("mysql/0"), "a handover"),

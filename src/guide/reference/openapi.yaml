@@ -358,7 +358,7 @@ paths:
                   revision: {type: integer}
                   status:
                     type: object
-                    required: [member, phase, term, holder, candidacy, proxy_contact, successor, awaited_rows, read_only]
+                    required: [member, phase, term, holder, candidacy, proxy_contact, successor, awaited_rows, is_ending_sessions, read_only]
                     properties:
                       member: {type: string}
                       phase: {type: string, enum: [closed, opening, open, closing], description: The writer is the member that is open}
@@ -366,6 +366,7 @@ paths:
                       holder: {type: string, nullable: true, description: "The member that made that claim, unless its server has left"}
                       candidacy: {type: object, nullable: true, description: "How well the member suits the role, or null if it cannot take it"}
                       awaited_rows: {type: integer}
+                      is_ending_sessions: {type: boolean}
                       read_only: {type: string, enum: ["off", requested, in_force], description: Only the writer reports in_force}
                       proxy_contact: {type: string, enum: [lasting, new, lost, lastingly_lost]}
                       successor: {type: string, nullable: true, description: The member to which this one is handing over}

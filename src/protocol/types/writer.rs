@@ -151,6 +151,8 @@ pub struct WriterStatus {
     pub successor: Option<String>,
     /// Approximate number of changed rows in the large transactions for which the handover waits.
     pub awaited_rows: u64,
+    /// Whether the server is about to reject queries, so that the proxies must cut its connections.
+    pub is_ending_sessions: bool,
     pub read_only: ReadOnlyMode,
 }
 

@@ -345,7 +345,7 @@ impl WriterElection {
         }
         facts.vacant_for = self.vacant_since.map_or(Duration::ZERO, |since| self.now.saturating_sub(since));
         let (action, grace) = (decide_writer_action(&facts), self.grace.take());
-        self.status.awaited_rows = 0;
+        (self.status.awaited_rows, self.status.is_ending_sessions) = (0, false);
         match &action {
             WriterAction::StayOpen => self.stay_open(agent),
             WriterAction::StayClosed => {
@@ -422,14 +422,15 @@ impl WriterElection {
         if grace.is_sample_due(self.now) {
             self.commands.push(WriterCommand::SampleSessions);
         }
-        (self.status.awaited_rows, self.grace) = (grace.awaited_rows(), Some(grace));
+        (self.status.awaited_rows, self.status.is_ending_sessions) = (grace.awaited_rows(), grace.cuts_connections());
+        self.grace = Some(grace);
         self.expect_change(self.now);
     }
 
     fn on_sessions_sampled(&mut self, sample: &SessionSample) {
         let (Some(grace), Work::Grace { action, reason }) = (&mut self.grace, self.work.clone()) else { return };
         let state = grace.on_sample(sample, self.now);
-        self.status.awaited_rows = grace.awaited_rows();
+        (self.status.awaited_rows, self.status.is_ending_sessions) = (grace.awaited_rows(), grace.cuts_connections());
         if grace.holds_new_clients() && self.status.phase == WriterPhase::Open {
             self.status.phase = WriterPhase::Closing;
             self.commands.push(WriterCommand::AnnounceHandover);
@@ -511,6 +512,7 @@ impl WriterElection {
     }
 
     fn on_closed(&mut self, reason: &str) {
+        self.status.is_ending_sessions = false;
         let previous = std::mem::replace(&mut self.status.phase, WriterPhase::Closed);
         if matches!(previous, WriterPhase::Open | WriterPhase::Closing) {
             let successor = self.status.successor.as_deref().unwrap_or("none");

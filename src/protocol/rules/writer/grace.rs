@@ -1,18 +1,20 @@
-//! The grace period that open transactions get before a handover ends their sessions. It has two parts:
+//! The grace period that open transactions get before a handover ends their sessions. It has three parts:
 //!
 //! 1. The writer serves as usual, until the transactions that were open at the start have ended. A long transaction
 //!    therefore delays the handover, but no other client. This part also outlasts whatever would keep the server from
 //!    becoming read-only: the rollback of a large transaction, and sessions that cannot be ended.
-//! 2. The proxies hold new clients, until the transactions that were open by then have ended, or for `LAST_GRACE_PART`. A
+//! 2. The proxies hold new clients, until the transactions that were open by then have ended, or for `HOLDING_TIMEOUT`. A
 //!    planned handover meanwhile ends each session as soon as it is idle, which a pool that tests its connections hides
 //!    from the application.
+//! 3. The proxies cut the remaining connections, which takes at most `PROXY_CUT_TIMEOUT`. A closing server rejects queries
+//!    before it ends the sessions, and some applications survive a lost connection, but not that error 1047.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use galera::processlist::ProcesslistSession;
 
-use crate::timers::LAST_GRACE_PART;
+use crate::timers::{HOLDING_TIMEOUT, PROXY_CUT_TIMEOUT};
 
 /// InnoDB refreshes `INNODB_TRX` only after it has not been read for 100 ms. One interval also lets the proxies notice
 /// the handover, and short sessions disconnect.
@@ -93,6 +95,12 @@ impl SessionSample {
         self.sessions.iter().filter(|session| session.is_application(&self.admin_user) && !session.is_killed())
     }
 
+    /// Returns whether a client may send a statement at any moment. The server ends such a session soon after its
+    /// connection was cut, but one in a long statement only after that statement.
+    fn has_session_to_cut(&self) -> bool {
+        self.live_applications().any(|session| session.command == "Sleep" || session.seconds == 0)
+    }
+
     /// Returns some sessions that lose nothing if they end now. A transaction cannot be seen before it has used a table.
     fn idle_sessions(&self) -> Vec<u64> {
         let Some(locks) = &self.locks else { return Vec::new() };
@@ -142,11 +150,18 @@ pub enum GraceState {
 pub struct SessionGrace {
     /// `None` unless an operator requested the handover. Clients may then be without service, so no session is spared.
     first_part: Option<Duration>,
-    holds_new_clients: bool,
+    stage: GraceStage,
     /// The count of schema changes at the start; `None` if this handover does not end idle sessions.
     schema_change_count: Option<u64>,
     awaited_rows: u64,
     current_part: Option<GracePart>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum GraceStage {
+    Serving,
+    Holding,
+    Cutting,
 }
 
 #[derive(Debug)]
@@ -160,7 +175,7 @@ impl SessionGrace {
     pub fn new(first_part: Option<Duration>) -> SessionGrace {
         SessionGrace {
             first_part,
-            holds_new_clients: false,
+            stage: GraceStage::Serving,
             schema_change_count: None,
             awaited_rows: 0,
             current_part: None,
@@ -172,7 +187,11 @@ impl SessionGrace {
     }
 
     pub fn holds_new_clients(&self) -> bool {
-        self.holds_new_clients
+        self.stage != GraceStage::Serving
+    }
+
+    pub fn cuts_connections(&self) -> bool {
+        self.stage == GraceStage::Cutting
     }
 
     /// Returns the rows of the large transactions that delay the handover, rounded so that the number rarely changes.
@@ -182,11 +201,12 @@ impl SessionGrace {
 
     pub fn is_sample_due(&self, now: Duration) -> bool {
         self.ends_idle_sessions()
+            || self.cuts_connections()
             || self.current_part.as_ref().is_none_or(|part| now >= part.sampled_at + SAMPLE_INTERVAL)
     }
 
     fn ends_idle_sessions(&self) -> bool {
-        self.holds_new_clients && self.schema_change_count.is_some()
+        self.stage == GraceStage::Holding && self.schema_change_count.is_some()
     }
 
     /// A session that is listed as idle can begin a schema change before the kill arrives. That change would fail on this
@@ -203,14 +223,23 @@ impl SessionGrace {
     pub fn on_sample(&mut self, sample: &SessionSample, now: Duration) -> GraceState {
         self.watch_schema_changes(sample);
         let (open, ends_idle_sessions) = (sample.application_transactions(), self.ends_idle_sessions());
+        let holds_new_clients = self.holds_new_clients();
         let new_part = || GracePart { started_at: now, sampled_at: now, awaited: open.clone() };
         let part = self.current_part.get_or_insert_with(new_part);
         part.awaited.retain(|key| open.contains(key));
         part.sampled_at = now;
-        let limit = if self.holds_new_clients { LAST_GRACE_PART } else { self.first_part.unwrap_or_default() };
+        let limit = match self.stage {
+            GraceStage::Serving => self.first_part.unwrap_or_default(),
+            GraceStage::Holding => HOLDING_TIMEOUT,
+            GraceStage::Cutting => PROXY_CUT_TIMEOUT,
+        };
         let elapsed = now.saturating_sub(part.started_at);
         let has_time = elapsed < limit;
-        let sessions = if self.holds_new_clients { &[] } else { sample.sessions.as_slice() };
+        if self.stage == GraceStage::Cutting {
+            let is_waiting = has_time && sample.has_session_to_cut();
+            return if is_waiting { GraceState::Running { to_kill: Vec::new() } } else { GraceState::Ended };
+        }
+        let sessions = if holds_new_clients { &[] } else { sample.sessions.as_slice() };
         let blockers: Vec<(u64, Blocker)> = sessions.iter().filter_map(|s| Some((s.id, sample.classify(s)?))).collect();
         let rows = |(_, blocker): &(u64, Blocker)| match blocker {
             Blocker::LargeTransaction { changed_rows } => *changed_rows,
@@ -231,11 +260,16 @@ impl SessionGrace {
             let overdue = blockers.iter().filter(is_overdue).map(|(id, _)| *id).collect();
             return GraceState::Running { to_kill: if ends_idle_sessions { sample.idle_sessions() } else { overdue } };
         }
-        if !self.holds_new_clients {
-            (self.holds_new_clients, self.current_part) = (true, Some(new_part()));
-            return GraceState::Running { to_kill: Vec::new() };
-        }
-        GraceState::Ended
+        // The client of a schema change must get its result, which the closing waits for.
+        let changes_schema =
+            sample.sessions.iter().any(|session| session.may_be_in_total_order(sample.is_ddl_in_progress));
+        self.stage = match self.stage {
+            GraceStage::Serving => GraceStage::Holding,
+            GraceStage::Holding if sample.has_session_to_cut() && !changes_schema => GraceStage::Cutting,
+            GraceStage::Holding | GraceStage::Cutting => return GraceState::Ended,
+        };
+        self.current_part = Some(new_part());
+        GraceState::Running { to_kill: Vec::new() }
     }
 }
 
@@ -358,18 +392,19 @@ mod tests {
         let migration: SampleAt = |at| SessionSample { schema_change_count: at.min(1), ..pooled("Sleep", false) };
         let administrator: SampleAt = |_| SessionSample { admin_user: "app".into(), ..pooled("Sleep", false) };
         let planned = Some(Duration::from_millis(150));
-        // Each row gives the samples, taken every 50 ms. A planned handover holds new clients from sample 3.
+        // Each row gives the samples, taken every 50 ms. A planned handover holds new clients from sample 3. No proxy
+        // cuts a session, which adds ten samples if one remains.
         let rows: [(SampleAt, _, _, _, _); 10] = [
             (|_| pooled("Sleep", false), planned, Some(4), 6, "idle"),
             (|at| pooled(if at < 9 { "Query" } else { "Sleep" }, false), planned, Some(9), 10, "a statement"),
             (|at| pooled("Sleep", at < 9), planned, Some(9), 10, "between the statements of a transaction"),
-            (|_| pooled("Query", true), planned, None, 23, "never idle"),
-            (lasting_lock, planned, None, 6, "GET_LOCK or LOCK TABLES"),
-            (snapshot, planned, None, 23, "a dump between two tables"),
+            (|_| pooled("Query", true), planned, None, 33, "never idle"),
+            (lasting_lock, planned, None, 16, "GET_LOCK or LOCK TABLES"),
+            (snapshot, planned, None, 33, "a dump between two tables"),
             (administrator, planned, None, 6, "the local administrator"),
-            (migration, planned, None, 6, "a migration"),
-            (|_| SessionSample { locks: None, ..pooled("Sleep", false) }, planned, None, 6, "no list of locks"),
-            (|_| pooled("Sleep", false), None, None, 3, "a failover"),
+            (migration, planned, None, 16, "a migration"),
+            (|_| SessionSample { locks: None, ..pooled("Sleep", false) }, planned, None, 16, "no list of locks"),
+            (|_| pooled("Sleep", false), None, None, 13, "a failover"),
         ];
         check_all_rows(rows, |(sample_at, first_part, expected_kill, expected_end, case)| {
             let (mut grace, mut killed_at) = (SessionGrace::new(first_part), None);
@@ -385,7 +420,26 @@ mod tests {
     }
 
     #[test]
-    fn sessions_are_sampled_without_a_pause_only_while_idle_ones_are_ended() {
+    fn closing_waits_until_the_proxies_have_cut_the_sessions_that_could_send_a_statement() {
+        let mut migrating = pooled("Query", true);
+        migrating.sessions[0].statement_prefix = "ALTER TABLE t FORCE".into();
+        let rows = [
+            (pooled("Sleep", true), true),
+            (pooled("Query", true), true),
+            (running("app", "SELECT", None), false),
+            (migrating, false),
+        ];
+        check_all_rows(rows, |(sample, is_cut)| {
+            let mut grace = SessionGrace::new(None);
+            grace.on_sample(&sample, Duration::ZERO);
+            let has_ended = grace.on_sample(&sample, SAMPLE_INTERVAL) == GraceState::Ended;
+            assert_eq!((grace.cuts_connections(), has_ended), (is_cut, !is_cut), "{sample:?}");
+            assert_eq!(grace.on_sample(&SessionSample::default(), SAMPLE_INTERVAL), GraceState::Ended);
+        });
+    }
+
+    #[test]
+    fn sessions_are_sampled_without_a_pause_only_while_they_are_ended() {
         let (start, sample) = (Duration::from_secs(1), pooled("Query", false));
         check_all_rows([Some(Duration::from_secs(2)), None], |first_part| {
             let mut grace = SessionGrace::new(first_part);
@@ -394,7 +448,7 @@ mod tests {
             let next = start + SAMPLE_INTERVAL;
             assert_eq!([start, next].map(|now| grace.is_sample_due(now)), [false, true]);
             grace.on_sample(&sample, next);
-            assert_eq!(grace.is_sample_due(next), first_part.is_some());
+            assert_eq!((grace.is_sample_due(next), grace.cuts_connections()), (true, first_part.is_none()));
         });
     }
 

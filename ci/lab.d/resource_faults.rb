@@ -112,15 +112,15 @@ class Lab
 
     def blocked_port(instance, port, &) = drop_packets(instance, "tcp dport #{port}", "tcp sport #{port}", &)
 
-    # The link is down for 7 s and up for 7 s, in turn.
-    def flapping_link(instance)
+    # The link is down and up in turn, each for `seconds`.
+    def flapping_link(instance, seconds: 7)
       is_done = false
       flapper = Thread.new do
         until is_done
           @lab.isolate(instance)
-          sleep 7
+          sleep seconds
           @lab.heal
-          sleep 7
+          sleep seconds
         end
       end
       yield

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative '../../ci/chaos.d/stale_node'
+require_relative '../../ci/lab.d/resource_faults'
 require_relative 'support/cluster_helpers'
 
 RSpec.describe 'two members and an arbitrator', type: :cluster do
@@ -96,6 +97,17 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.exec(arbitrator, 'pkill', '-STOP', '-x', 'garbd')
     wait('a new garbd process') { ![nil, before].include?(garbd) }
     expect(arbitrator_log.lines.grep(/garbd\.stopping/).last).to include('count no arbitrator')
+    start_all_and_wait
+  end
+
+  it 'stays out while its link flaps, so that writes continue' do
+    wait_healthy
+    Lab::ResourceFaults.new(lab).flapping_link(arbitrator, seconds: 9) do
+      wait('garbd to stay out', 100) { arbitrator_log.include?('stays out for 60 s') }
+      expect { sleep 20 }.not_to(change { wsrep(0, 'cluster_conf_id') })
+    end
+    wait_warning('QuorumAtRisk', /link keeps failing/)
+    write(1, 'beside a flapping arbitrator')
     start_all_and_wait
   end
 

@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use galera::garbd_log::GarbdComponent;
 use host::agent_api::client::AgentClient;
 use host::log;
 use protocol::rules::arbitrator::{
-    ArbitratorDecision, GarbdState, GarbdStopReason, decide_arbitrator_action, garbd_kill_reason,
+    ArbitratorDecision, FlappingTracker, GarbdState, GarbdStopReason, decide_arbitrator_action, garbd_kill_reason,
 };
 use protocol::supervisor::backoff::restart_backoff;
 use protocol::types::arbitrator::ArbitratorStatus;
@@ -39,6 +40,10 @@ pub struct ArbitratorSupervisor {
     garbd: Option<(GarbdProcess, Instant)>,
     peers: Vec<PeerStatus>,
     last_polled_at: Option<Instant>,
+    /// The component of garbd at the last tick.
+    last_component: Option<GarbdComponent>,
+    flapping: FlappingTracker,
+    started_at: Instant,
     consecutive_crashes: u32,
     backoff_until: Instant,
     last_logged_message: String,
@@ -62,6 +67,9 @@ pub fn supervise_garbd(
         garbd,
         peers: Vec::new(),
         last_polled_at: None,
+        last_component: None,
+        flapping: FlappingTracker::default(),
+        started_at: Instant::now(),
         consecutive_crashes: 0,
         backoff_until,
         last_logged_message: String::new(),
@@ -84,7 +92,15 @@ impl ArbitratorSupervisor {
         self.reap_exited_garbd();
         self.poll_members_if_due();
         let running = self.garbd.as_mut().map(|(garbd, _)| garbd.poll_status(self.config.garbd.galera_port));
-        let decision = decide_arbitrator_action(&self.config.cluster, &self.peers, running.as_ref());
+        let mut decision = decide_arbitrator_action(&self.config.cluster, &self.peers, running.as_ref());
+        let component = running.as_ref().and_then(|garbd| garbd.component);
+        if component != self.last_component && component.is_some_and(GarbdComponent::is_voting) {
+            // The last poll can be from before a dropout.
+            self.last_polled_at = None;
+        } else {
+            decision = self.flapping.adjust(decision, &self.peers, running.as_ref(), self.started_at.elapsed());
+        }
+        self.last_component = component;
         match &decision {
             ArbitratorDecision::Join { group_name, .. } if Instant::now() >= self.backoff_until => {
                 let garbd = GarbdProcess::start(&self.config, group_name)?;
@@ -102,7 +118,7 @@ impl ArbitratorSupervisor {
             }
             ArbitratorDecision::Stop(reason) => {
                 // Back off, so that a garbd that cannot join does not keep disturbing the group with view changes.
-                if !matches!(reason, GarbdStopReason::GroupNameMismatch { .. }) {
+                if !matches!(reason, GarbdStopReason::GroupNameMismatch { .. } | GarbdStopReason::Flapping) {
                     self.increase_backoff();
                 }
                 self.leave_group(Some(reason))?;

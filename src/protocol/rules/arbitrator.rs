@@ -9,12 +9,18 @@
 //! then bootstrap a second primary component that never merges with it, and neither side yields.
 
 use std::fmt;
+use std::time::Duration;
 
 use galera::garbd_log::GarbdComponent;
 
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
+use super::stall::backoff::RemovalBackoff;
+use super::stall::dropouts::{DropoutCounter, Presence};
+use super::stall::is_vote_needed;
 use crate::format::format_names;
+use crate::maintenance::ClusterMaintenance;
 use crate::types::cluster_topology::ClusterTopology;
+use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::PeerStatus;
 
 /// Time that `garbd` may stay outside the primary component before it is restarted. Galera merges a reachable node
@@ -45,6 +51,8 @@ pub enum GarbdWaitReason {
     QuorumAtRisk(QuorumAtRisk),
     /// The primary component, which consists of the listed members, has no Synced member yet.
     NoSyncedMember(Vec<String>),
+    /// `garbd` has left because its link flaps, and stays out for this long in all.
+    Flapping(Duration),
 }
 
 impl fmt::Display for GarbdWaitReason {
@@ -55,6 +63,11 @@ impl fmt::Display for GarbdWaitReason {
             }
             GarbdWaitReason::SplitBrain => f.write_str("there are two primary components; an operator must choose one"),
             GarbdWaitReason::QuorumAtRisk(at_risk) => at_risk.fmt(f),
+            GarbdWaitReason::Flapping(delay) => write!(
+                f,
+                "its network link keeps failing, which pauses writes, so it stays out for {} s; repair the network",
+                delay.as_secs()
+            ),
             GarbdWaitReason::NoSyncedMember(members) => {
                 write!(f, "no member of the primary component is Synced yet ({})", format_names(members))
             }
@@ -103,6 +116,8 @@ pub enum GarbdStopReason {
     /// `garbd` has no quorum and no member is running. It would block PC recovery, which completes only when exactly
     /// the members of the saved view are present.
     NoLiveMember,
+    /// See [`FlappingTracker`].
+    Flapping,
 }
 
 impl fmt::Display for GarbdStopReason {
@@ -114,6 +129,7 @@ impl fmt::Display for GarbdStopReason {
             GarbdStopReason::NoLiveMember => {
                 f.write_str("garbd has no quorum and no member is running; it would block PC recovery")
             }
+            GarbdStopReason::Flapping => f.write_str("its network link keeps failing, and each dropout pauses writes"),
             GarbdStopReason::FatalError(log_line) => {
                 write!(f, "garbd has failed and will be restarted; it logged: {log_line}")
             }
@@ -207,6 +223,61 @@ pub fn decide_arbitrator_action(
     match garbd_state {
         None => decide_while_stopped(cluster, peers, &components),
         Some(garbd) => decide_while_running(cluster, peers, &components, garbd),
+    }
+}
+
+/// Keeps an arbitrator whose link flaps out of the cluster, for as long as a member would stay out. All times are offsets
+/// from the same starting instant.
+///
+/// A member cuts its connections while it has no quorum. A `garbd` that is stopped then could never take part in a merge,
+/// so it first returns, and then leaves gracefully.
+#[derive(Debug, Default)]
+pub struct FlappingTracker {
+    dropouts: DropoutCounter,
+    backoff: RemovalBackoff,
+    must_leave: bool,
+}
+
+impl FlappingTracker {
+    /// Returns `decision`, unless `garbd` must leave or stay out. `peers` must have been polled after `garbd` entered its
+    /// component.
+    pub fn adjust(
+        &mut self,
+        decision: ArbitratorDecision,
+        peers: &[PeerStatus],
+        garbd: Option<&GarbdState>,
+        now: Duration,
+    ) -> ArbitratorDecision {
+        let observed = || peers.iter().filter_map(PeerStatus::observation);
+        let synced =
+            || observed().filter_map(|o| o.wsrep.as_ref()).filter(|wsrep| wsrep.is_primary() && wsrep.is_synced());
+        let is_voting = decision == ArbitratorDecision::KeepRunning(GarbdKeepReason::Voting);
+        let view =
+            synced().filter(|wsrep| wsrep.arbitrator_count() > 0).filter_map(|wsrep| wsrep.cluster_conf_id).max();
+        let presence = match (is_voting, view) {
+            (true, Some(_)) => Some(Presence::Inside { view, is_catching_up: false }),
+            (true, None) => None,
+            (false, _) if garbd.is_some_and(|garbd| garbd.component.is_some_and(|it| !it.is_primary)) => {
+                Some(Presence::Outside)
+            }
+            (false, _) => Some(Presence::Left),
+        };
+        let has_dropped_out_again = presence.is_some_and(|presence| self.dropouts.on_sample(presence, now));
+        self.must_leave = (self.must_leave || has_dropped_out_again) && self.dropouts.has_recent_dropouts();
+        let in_maintenance =
+            ClusterMaintenance::from_observations(observed()).active_scopes().contains(&MaintenanceScope::Cluster);
+        let are_all_synced = synced().count() == peers.len();
+        if self.must_leave && is_voting && view.is_some() && are_all_synced && !in_maintenance {
+            self.must_leave = false;
+            self.backoff.on_flapping(now);
+            return ArbitratorDecision::Stop(GarbdStopReason::Flapping);
+        }
+        match decision {
+            ArbitratorDecision::Join { .. } if !self.backoff.has_passed(now) && !is_vote_needed("", peers) => {
+                ArbitratorDecision::StayStopped(GarbdWaitReason::Flapping(self.backoff.delay))
+            }
+            decision => decision,
+        }
     }
 }
 
@@ -561,5 +632,43 @@ mod tests {
         );
         // garbd notices a crash several seconds late, and a wrong report must not block the bootstrap forever.
         assert_eq!(actual(&[with_poll(0, poll(true, 3)), with_poll(1, poll(true, 3))]).unwrap(), "mysql/0");
+    }
+
+    /// Returns the seconds at which `garbd` stops or starts, if its link is down for 8 of every 16 seconds.
+    fn changes_on_a_flapping_link(views_per_dropout: u64, change: fn(Observation) -> Observation) -> Vec<(u64, bool)> {
+        let (mut tracker, mut is_running, mut changes) = (FlappingTracker::default(), true, Vec::new());
+        for second in 0..160 {
+            let (is_up, view) = (second % 16 < 8, 1 + second / 16 * views_per_dropout);
+            let member = |index| {
+                let voters: &[u32] = &[0, 1];
+                reachable(change(primary_member(index, 9, voters)).with_wsrep(|wsrep| {
+                    (wsrep.cluster_conf_id, wsrep.cluster_size) = (Some(view), 2 + u32::from(is_running));
+                    wsrep.incoming_addresses.push_str(if is_running { "," } else { "" });
+                }))
+            };
+            let peers = if is_up { [0, 1].map(member) } else { [0, 1].map(unreachable_peer) };
+            let garbd = is_running.then(|| GarbdState {
+                group_name: "galera".into(),
+                component: Some(GarbdComponent { is_primary: is_up, voter_count: if is_up { 3 } else { 1 } }),
+                component_age_secs: 0,
+                peers_are_all_joiners: false,
+                fatal_error: None,
+                is_listening: true,
+            });
+            let decision = decide_arbitrator_action(&cluster_of_size(2), &peers, garbd.as_ref());
+            let decision = tracker.adjust(decision, &peers, garbd.as_ref(), Duration::from_secs(second));
+            if matches!(decision, ArbitratorDecision::Stop(_) | ArbitratorDecision::Join { .. }) {
+                is_running = !is_running;
+                changes.push((second, is_running));
+            }
+        }
+        changes
+    }
+
+    #[test]
+    fn arbitrator_leaves_after_its_third_dropout_and_then_after_each() {
+        assert_eq!(changes_on_a_flapping_link(2, |o| o), [(48, false), (112, true), (128, false)]);
+        assert_eq!(changes_on_a_flapping_link(1, |o| o), [], "the members lost quorum too");
+        assert_eq!(changes_on_a_flapping_link(2, Observation::in_maintenance), []);
     }
 }

@@ -15,7 +15,8 @@
 //!
 //! To the bootstrap, join and writer rules a removal is a network partition, so it cannot lose a commit.
 
-mod dropouts;
+pub(crate) mod backoff;
+pub(crate) mod dropouts;
 pub mod obstacle;
 pub mod progress;
 #[cfg(test)]

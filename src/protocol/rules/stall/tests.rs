@@ -1,7 +1,7 @@
 use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
-use super::dropouts::DropoutCounter;
+use super::dropouts::{DropoutCounter, Presence};
 use super::tracker::{StallDecision, StallSample, StallTracker};
 use super::*;
 use crate::fixtures::*;
@@ -404,9 +404,9 @@ fn removal_neither_counts_as_a_dropout_nor_makes_earlier_ones_expire() {
     check_all_rows(rows, |(samples, stays_out)| {
         let mut counter = DropoutCounter::default();
         for (at, wsrep) in samples {
-            counter.on_sample(&wsrep.unwrap(), Duration::from_secs(at));
+            counter.on_sample(Presence::of_member(&wsrep.unwrap()), Duration::from_secs(at));
         }
-        assert_eq!(counter.on_sample(&out().unwrap(), Duration::from_secs(601)), stays_out);
+        assert_eq!(counter.on_sample(Presence::of_member(&out().unwrap()), Duration::from_secs(601)), stays_out);
     });
 }
 

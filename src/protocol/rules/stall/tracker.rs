@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
-use super::dropouts::DropoutCounter;
+use super::backoff::RemovalBackoff;
+use super::dropouts::{DropoutCounter, Presence};
 use crate::timers::{DISK_DETECTION_DELAY, DISK_HANG_TIMEOUT, STALL_PUBLISH_DELAY};
 use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall, WriterFault};
 
@@ -13,13 +14,6 @@ use crate::types::stall::{Removal, RemovalRefused, StallCause, WriteStall, Write
 const FULL_DISK_DDL_DELAY: Duration = Duration::from_secs(60);
 /// Time without progress after which a removed server is restarted. Its sessions have been killed, so it is deadlocked.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
-/// Minimum time that a member stays out. It doubles with each removal, because each one pauses writes.
-const FIRST_BACKOFF: Duration = Duration::from_secs(10);
-/// The first backoff of a member whose link flaps, which no sample shows to be repaired.
-const FIRST_FLAPPING_BACKOFF: Duration = Duration::from_secs(60);
-const MAX_BACKOFF: Duration = Duration::from_secs(600);
-/// Time without a removal after which the backoff starts again at `FIRST_BACKOFF`.
-const BACKOFF_RESET: Duration = Duration::from_secs(3600);
 
 /// One measurement of the local server.
 #[derive(Debug, Clone, Default)]
@@ -67,8 +61,7 @@ pub struct StallTracker {
     timeout: Option<Duration>,
     current: Option<TrackedStall>,
     committed_at: Duration,
-    removed_at: Duration,
-    backoff: Duration,
+    backoff: RemovalBackoff,
     dropouts: DropoutCounter,
 }
 
@@ -117,15 +110,18 @@ impl StallTracker {
             Some(true) if !self.is_removed() => {
                 let cause = sample.obstacle.clone().unwrap_or_default();
                 self.current = Some(TrackedStall { removal: Removal::Done, ..TrackedStall::new(now, cause) });
-                self.removed_at = now;
+                self.backoff.removed_at = now;
             }
             _ => {}
         }
-        let is_flapping = sample.wsrep.as_ref().is_some_and(|wsrep| self.dropouts.on_sample(wsrep, now));
+        let is_flapping = match &sample.wsrep {
+            Some(wsrep) => self.dropouts.on_sample(Presence::of_member(wsrep), now),
+            None => false,
+        };
         if is_flapping && self.timeout.is_some() && !sample.in_maintenance {
             self.current =
                 Some(TrackedStall { removal: Removal::Done, ..TrackedStall::new(now, StallCause::Flapping) });
-            self.start_backoff(FIRST_FLAPPING_BACKOFF, now);
+            self.backoff.on_flapping(now);
             return Some(StallDecision::StayOut);
         }
         let command = if self.is_removed() {
@@ -203,10 +199,10 @@ impl StallTracker {
         if has_disk_fault || is_progressing || can_rejoin {
             stall.progressed_at = now;
         }
-        let may_return = sample.is_needed || (now >= self.removed_at + self.backoff && !sample.is_unreachable);
+        let may_return = sample.is_needed || (self.backoff.has_passed(now) && !sample.is_unreachable);
         if sample.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) {
             // If this lasts, an agent has died between changing its marker file and `gmcast.isolate`. Clear both.
-            (now >= self.removed_at + RESTART_DELAY).then_some(StallDecision::Rejoin)
+            (now >= self.backoff.removed_at + RESTART_DELAY).then_some(StallDecision::Rejoin)
         } else if can_rejoin {
             may_return.then_some(StallDecision::Rejoin)
         } else if sample.obstacle == Some(StallCause::DiskFull) && sample.would_restart_make_room {
@@ -229,13 +225,8 @@ impl StallTracker {
             return false;
         }
         stall.progressed_at = now;
-        self.start_backoff(FIRST_BACKOFF, now);
+        self.backoff.on_stall(now);
         true
-    }
-
-    fn start_backoff(&mut self, first: Duration, now: Duration) {
-        let previous = if now < self.removed_at + BACKOFF_RESET { self.backoff } else { Duration::ZERO };
-        (self.backoff, self.removed_at) = ((2 * previous).clamp(first, MAX_BACKOFF), now);
     }
 
     /// Forgets the stall of a server that has exited. The supervisor has its own backoff for restarts.

@@ -27,6 +27,13 @@ class Lab
       members.each { |member| shell(member, "rm -f #{file}") }
     end
 
+    def failed_file_system(member)
+      @lab.vm(member).shut_down_file_system
+      yield
+    ensure
+      powered_off(member) { nil }
+    end
+
     def no_inodes(member)
       count = "$(df --output=iavail #{STORE} | tail -1)"
       # The server takes and frees inodes meanwhile, so `touch` may fail before the last one.

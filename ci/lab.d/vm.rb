@@ -203,17 +203,12 @@ class Lab
       FileUtils.rm_rf(Dir.glob(vcap('store', '*'), File::FNM_DOTMATCH).reject { |f| f.end_with?('/.', '/..') })
     end
 
-    private
-
     # From the kernel's ext4.h. With NOLOGFLUSH, the shutdown writes neither data nor journal.
     EXT4_IOC_SHUTDOWN = 0x8004587D
     EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 
-    # Shuts the file system down. Processes are stopped first, so that none reacts to the resulting I/O errors.
-    def discard_unsynced_writes(pid)
-      # Skip processes whose parent is on the host: nsenter stops itself when its child stops, and would never resume.
-      all = processes
-      all.each { |process| Process.kill('STOP', process.to_i) if all.include?(parent(process)) rescue nil }
+    # Makes every access to the persistent disk fail with an I/O error, until the VM boots again.
+    def shut_down_file_system(pid = init_pid)
       File.open("/proc/#{pid}/root/var/vcap/store") do |store|
         # If the image is not mounted, this directory is on the host's file system, which must not be shut down.
         is_mounted = store.stat.dev != File.stat(disk).dev
@@ -221,6 +216,16 @@ class Lab
       end
     rescue Errno::EIO
       # The file system has already been aborted and accepts no more writes.
+    end
+
+    private
+
+    # Processes are stopped first, so that none reacts to the I/O errors.
+    def discard_unsynced_writes(pid)
+      # Skip processes whose parent is on the host: nsenter stops itself when its child stops, and would never resume.
+      all = processes
+      all.each { |process| Process.kill('STOP', process.to_i) if all.include?(parent(process)) rescue nil }
+      shut_down_file_system(pid)
     end
 
     # Mounting the image before its loop device is released would reuse the old file system, which may be shut down.

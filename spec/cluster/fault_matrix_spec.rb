@@ -140,6 +140,17 @@ RSpec.describe 'the fault matrix', type: :cluster do
       Lab::Stalls.new(lab).hung_disk(writer, &checks)
     end
 
+    cell 'the file system of the writer fails, and then a standby crashes', outcome: :failover,
+         cause: %r{Input/output error} do |checks|
+      # Afterwards, each member has maintenance records to read.
+      expect([ctl(writer, 'maintenance', 'on', '--reason', 'once'), ctl(writer, 'maintenance', 'off')]).to all(be_ok)
+      faults.failed_file_system(writer) do
+        checks.call
+        lab.kill(standby)
+        wait_service
+      end
+    end
+
     # Covers: S19
     cell 'the disk of a standby hangs', outcome: :service, cause: /has been hanging.*has left/,
          step: /repair the storage/, step_on: :standby do |checks|

@@ -306,7 +306,9 @@ impl SimCluster {
     fn observation(&self, index: usize) -> Observation {
         let (member, number) = (&self.members[index], index as u32);
         let in_view: Vec<u32> = MEMBERS.filter(|i| self.members[*i].is_in_view).map(|i| i as u32).collect();
-        let is_paused = self.members.iter().any(|member| member.is_in_view && member.is_blocked());
+        // An open writer receives no write sets, so it sends no flow control.
+        let sends_flow_control = |member: &SimMember| member.is_blocked() && !member.is_open();
+        let is_paused = self.members.iter().any(|member| member.is_in_view && sends_flow_control(member));
         let mut observation = match &member.server {
             None => down_member(number, 0),
             Some(server) if server.view.is_none() => non_primary_member(number, server.seqno, 1)
@@ -314,7 +316,7 @@ impl SimCluster {
             Some(server) => {
                 primary_member(number, server.seqno - u64::from(member.is_blocked()), &in_view).with_wsrep(|wsrep| {
                     wsrep.cluster_conf_id = Some(self.view_number);
-                    (wsrep.flow_control_active, wsrep.flow_control_requested) = (is_paused, member.is_blocked());
+                    (wsrep.flow_control_active, wsrep.flow_control_requested) = (is_paused, sends_flow_control(member));
                 })
             }
         };

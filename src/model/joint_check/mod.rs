@@ -65,14 +65,6 @@ impl Fault {
         ]
     };
 
-    /// Returns the pause that the guide promises at most.
-    fn documented_bound(self) -> Duration {
-        let page = include_str!("../../guide/explanation/failover.md");
-        let names = |row: &&str| row.split("<!--").nth(1).is_some_and(|it| it.contains(&format!(" {self:?} ")));
-        let cell = page.lines().find(names).and_then(|row| row.trim_end_matches(" s |").rsplit(' ').next());
-        secs(cell.and_then(|number| number.parse().ok()).unwrap_or_else(|| panic!("failover.md lacks {self:?}")))
-    }
-
     /// Returns whether Galera ends the fault, so that maintenance mode does not prolong it.
     fn removes_member(self) -> bool {
         matches!(self, Fault::Crash | Fault::PowerLoss | Fault::Partition)
@@ -110,6 +102,16 @@ struct Outcome {
 impl Scenario {
     fn alone(member: usize, fault: Fault) -> Scenario {
         Scenario { member, fault, companion: Companion::Nothing, companion_at: FAULT_AT }
+    }
+
+    /// Returns the pause that the guide promises at most. A row names its faults in a comment, optionally with a role.
+    fn documented_bound(&self) -> Duration {
+        let page = include_str!("../../guide/explanation/failover.md");
+        let role = if self.member == WRITER { "writer" } else { "standby" };
+        let tags = [format!(" {:?} ", self.fault), format!(" {:?}:{role} ", self.fault)];
+        let names = |row: &&str| row.split("<!--").nth(1).is_some_and(|it| tags.iter().any(|tag| it.contains(tag)));
+        let cell = page.lines().find(names).and_then(|row| row.trim_end_matches(" s |").rsplit(' ').next());
+        secs(cell.and_then(|number| number.parse().ok()).unwrap_or_else(|| panic!("failover.md lacks {tags:?}")))
     }
 
     fn inject(&self, cluster: &mut SimCluster) {
@@ -171,7 +173,7 @@ fn single_faults() -> impl Iterator<Item = Scenario> {
 fn service_returns_within_the_documented_bound() {
     check_all_rows(single_faults(), |scenario| {
         let outcome = scenario.run();
-        assert!(outcome.outage <= scenario.fault.documented_bound(), "{scenario:?}: {outcome:?}");
+        assert!(outcome.outage <= scenario.documented_bound(), "{scenario:?}: {outcome:?}");
         let must_move = scenario.member == WRITER;
         assert_eq!(outcome.is_first_writer_open, !must_move, "{scenario:?}");
     });
@@ -200,7 +202,7 @@ fn maintenance_mode_suspends_handovers_and_removals_but_not_a_failover() {
         let scenario = Scenario { companion: Companion::Maintenance, companion_at: FAULT_AT - secs(2), ..alone };
         let outcome = scenario.run();
         if scenario.fault.removes_member() {
-            assert!(outcome.outage <= scenario.fault.documented_bound(), "{scenario:?}: {outcome:?}");
+            assert!(outcome.outage <= scenario.documented_bound(), "{scenario:?}: {outcome:?}");
         } else {
             assert!(outcome.is_first_writer_open && !outcome.has_left, "{scenario:?}: {outcome:?}");
         }

@@ -17,7 +17,8 @@ use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
 use terminal::sanitize_for_terminal;
 
-/// Delay before the confirming poll. Must cover both `evs.suspect_timeout` and an agent's observation interval.
+/// Delay before the confirming poll. With a longer `evs.suspect_timeout` than the default, that poll can precede the
+/// view change.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);
 
 /// Options of `galera-ctl status` and `diagnose`.

@@ -1,4 +1,4 @@
-//! Tests of ending maintenance mode, on request and on expiry.
+//! Tests of ending maintenance mode, and of pruning unfinished operations.
 
 use galera::table_test::check_all_rows;
 use protocol::fixtures::*;

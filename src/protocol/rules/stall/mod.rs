@@ -42,7 +42,7 @@ pub struct StalledMember<'a> {
     /// `None` if the server does not answer.
     pub wsrep: Option<&'a WsrepStatus>,
     pub is_writer: bool,
-    /// Whether the member's own records put it in maintenance mode.
+    /// Whether the member's own records put it in maintenance mode, or its peers' copies if those are unreadable.
     pub in_maintenance: bool,
 }
 

@@ -37,7 +37,7 @@ pub struct StallSample {
     pub is_needed: bool,
     /// See [`super::is_unreachable_for_peers`].
     pub is_unreachable: bool,
-    /// Whether the member's own records put it in maintenance mode.
+    /// Whether the member's own records put it in maintenance mode, or its peers' copies if those are unreadable.
     pub in_maintenance: bool,
 }
 

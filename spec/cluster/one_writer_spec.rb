@@ -216,9 +216,22 @@ RSpec.describe 'the single writer', type: :cluster do
   it 'fails over while readers lock the writer record' do
     rows(writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")
     wait_healthy
-    standbys.each { |member| connect(member).query('BEGIN', 'SELECT * FROM mariadb_galera.writer LOCK IN SHARE MODE') }
+    lock = 'BEGIN; SELECT * FROM mariadb_galera.writer LOCK IN SHARE MODE; DO SLEEP(5)'
+    # Each reader reconnects as soon as its session is ended.
+    readers = (standbys * 4).map do |member|
+      Thread.new do
+        loop do
+          connect(member).query(*lock.split('; '))
+        rescue Lab::Connection::Lost
+          next
+        end
+      end
+    end
+    wait('the locks') { standbys.all? { |member| rows(member, 'SHOW PROCESSLIST').flatten.include?('User sleep') } }
     lab.isolate(writer)
     wait('a standby to serve', 20) { standbys.include?(served_by('proxy/0')) }
+  ensure
+    readers&.each(&:kill)
   end
 
   it 'undoes a manual read_only, and logs the command that stops writes' do

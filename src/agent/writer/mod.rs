@@ -159,8 +159,8 @@ impl WriterExecutor {
                 self.marker.set(process)?;
             }
             WriterCommand::CompareAndSet(view) => {
-                let me = self.config().instance.clone();
-                self.gate()?.claim(&view, &me)?;
+                let config = self.config().clone();
+                self.gate()?.claim(&view, &config)?;
             }
             WriterCommand::Open => self.gate()?.open()?,
             WriterCommand::OpenForReads => self.gate()?.open_for_reads(),

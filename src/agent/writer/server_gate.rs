@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use galera::node_name::instance_of;
 use galera::processlist::ProcesslistSession;
 use host::config::MemberConfig;
@@ -158,9 +158,9 @@ impl ServerGate {
         parse_view(self.query(&format!("SET STATEMENT wsrep_sync_wait = 1 FOR {VIEW_QUERY}"))?)
     }
 
-    /// Replaces the record in `view` with the next term, held by member `me`. Fails if the record has changed.
-    pub(super) fn claim(&mut self, view: &WriterView, me: &str) -> Result<()> {
-        let node = view.node(me).context("this member is not in its own view")?;
+    /// Replaces the record in `view` with the next term, held by this member. Fails if the record has changed.
+    pub(super) fn claim(&mut self, view: &WriterView, config: &MemberConfig) -> Result<()> {
+        let node = view.node(&config.instance).context("this member is not in its own view")?;
         let (name, uuid, term) = (quote_literal(&node.name), quote_literal(&node.uuid), view.term());
         self.execute("USE mariadb_galera")?;
         // Without `wsrep_on`, the claim would not be replicated.
@@ -177,8 +177,16 @@ impl ServerGate {
         let mut result = self.try_query::<mysql::Row>(&statement);
         // Any account that can read the record can lock it, also on a read-only server.
         if result.as_ref().is_err_and(|error| server_error_code(error) == Some(ER_LOCK_WAIT_TIMEOUT)) {
-            self.end_application_sessions().context("could not end the session that locks the writer record")?;
-            result = self.try_query(&statement);
+            let mut other = ServerGate::connect(config)?.context("mariadbd accepts no connections")?;
+            // While the statement waits, a client that reconnects queues behind it, and cannot lock the record again.
+            result = std::thread::scope(|scope| {
+                let retry = std::thread::Builder::new().spawn_scoped(scope, || self.try_query(&statement))?;
+                while !retry.is_finished() {
+                    other.end_application_sessions().context("could not end the sessions that lock the record")?;
+                    std::thread::sleep(KILL_POLL_INTERVAL);
+                }
+                retry.join().map_err(|_| anyhow!("the claim ended unexpectedly"))
+            })?;
         }
         result.map_err(to_readable_error).context("could not claim the role")?;
         ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");

@@ -203,11 +203,30 @@ fn strip_statement_prefix(text: &str) -> Option<&str> {
     }
     let upper = text.to_ascii_uppercase().replace(['\t', '\r'], " ");
     if upper.split_whitespace().take(2).eq(["SET", "STATEMENT"]) {
-        return text.get(upper.replace('\n', " ").find(" FOR ")? + " FOR ".len()..);
+        return strip_through_for(text);
     }
-    let delimiters = [("/*", "*/"), ("--", "\n"), ("#", "\n")];
-    let (_, end) = delimiters.into_iter().find(|(start, _)| upper.starts_with(start))?;
-    text.get(upper.find(end)? + end.len()..)
+    strip_enclosed(text, &COMMENT_DELIMITERS)
+}
+
+const COMMENT_DELIMITERS: [(&str, &str); 3] = [("/*", "*/"), ("--", "\n"), ("#", "\n")];
+const QUOTE_DELIMITERS: [(&str, &str); 3] = [("'", "'"), ("\"", "\""), ("`", "`")];
+
+/// Removes the comment or quotation with which `text` starts. Returns `None` if there is none, or it does not end.
+fn strip_enclosed<'a>(text: &'a str, delimiters: &[(&str, &str)]) -> Option<&'a str> {
+    delimiters.iter().find_map(|(start, end)| Some(text.strip_prefix(start)?.split_once(end)?.1))
+}
+
+/// Removes everything up to the end of the first `FOR` that is outside comments and quotations.
+fn strip_through_for(mut text: &str) -> Option<&str> {
+    let is_word_char = |c: char| c.is_alphanumeric() || c == '_';
+    loop {
+        let (word, rest) = text.split_at(text.find(|c| !is_word_char(c))?);
+        if word.eq_ignore_ascii_case("FOR") {
+            return Some(rest);
+        }
+        let enclosed = strip_enclosed(rest, &COMMENT_DELIMITERS).or_else(|| strip_enclosed(rest, &QUOTE_DELIMITERS));
+        text = enclosed.or_else(|| rest.strip_prefix(|_| true))?;
+    }
 }
 
 /// Describes a session that `mariadb-upgrade` may be blocking, if there is one. That is a Galera applier that was waiting
@@ -293,6 +312,9 @@ mod tests {
             (copy, 9, ISOLATION_WAIT_STATE, false, true),
             (copy, 1, "Sending data", false, false),
             (disguised, 9, "User sleep", false, false),
+            (disguised, 9, "Waiting for table metadata lock", false, false),
+            ("SET STATEMENT lc_messages = ' FOR DROP ' FOR SELECT 1", 0, "", false, false),
+            ("SET STATEMENT /* for a while */ lock_wait_timeout = 1\nFOR DROP TABLE t", 0, "", false, true),
             ("", 0, ISOLATION_WAIT_STATE, false, true),
             ("CREATE TEMPORARY TABLE t (c INT)", 0, "", true, false),
             ("UPDATE t SET c = 1", 0, "", true, false),

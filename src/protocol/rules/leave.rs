@@ -250,7 +250,7 @@ pub struct PeersByAvailability {
     /// Peers that are Synced or Donor in the primary component and accept queries.
     pub serving: Vec<String>,
     /// Peers that left gracefully, are stopping, are about to be deleted, never joined the cluster, or have failed and
-    /// were put in maintenance mode by name.
+    /// were put in maintenance mode by name, until its planned end.
     pub left: Vec<String>,
     /// Peers that are receiving a state transfer or catching up after one.
     pub joining: Vec<String>,
@@ -278,7 +278,8 @@ impl PeersByAvailability {
             let name = peer.member.name.clone();
             let is_excused = is_view_settled
                 && !is_primary_with_complete_data(peer)
-                && maintenance.active_scopes().contains(&MaintenanceScope::Member(name.clone()));
+                && maintenance.active_scopes().contains(&MaintenanceScope::Member(name.clone()))
+                && maintenance.is_within_planned_time(&name, own.maintenance.read_at_unix_secs);
             match classify_peer(peer, &own.member_state) {
                 _ if !known.is_empty() && !known.contains(&*peer.member.id) && !has_sign_of_server(peer) => {
                     summary.left.push(name)
@@ -1241,10 +1242,17 @@ mod tests {
 
     #[test]
     fn failed_peer_in_maintenance_mode_is_excused_once_it_is_out_of_the_view() {
-        let rows = [(&[0, 2][..], 1, "yes"), (&[0, 1, 2], 1, "no"), (&[0, 2], 2, "no")];
-        check_all_rows(rows, |(view, named, expected)| {
+        let (during, after_planned_end) = (1001, 8200);
+        let rows = [
+            (&[0, 2][..], 1, during, "yes"),
+            (&[0, 1, 2], 1, during, "no"),
+            (&[0, 2], 2, during, "no"),
+            (&[0, 2], 1, after_planned_end, "no"),
+        ];
+        check_all_rows(rows, |(view, named, now, expected)| {
             let record = maintenance_on_record(member_maintenance_scope(named), 1);
             let own = primary_member(0, 9, view).with_maintenance_records(&[record]);
+            let own = own.with(|o| o.maintenance.read_at_unix_secs = now);
             let verdict = leave_verdict(&own, &[unreachable_peer(1), reachable(primary_member(2, 9, view))], UPDATE);
             assert!(verdict.starts_with(expected), "{view:?}: {verdict}");
         });

@@ -7,7 +7,6 @@ use std::fs;
 use agent::last_known_good::LAST_KNOWN_GOOD;
 use consistency::schedule::{ALTERED_FILE, CHECKPOINT_FILE, SCHEDULE_FILE};
 use host::agent_api::routes::*;
-use host::sql::seed::APPLIED_SEED;
 use host::state::consistency_file::{CONSISTENCY_RECORD, CONSISTENCY_STATUS};
 use host::state::state_file::StateFile;
 use host::state::state_store as store;
@@ -49,7 +48,6 @@ fn state_files_and_messages_of_every_release_are_read_exactly() {
         state_file(store::OUTCOME),
         state_file(CONSISTENCY_RECORD),
         state_file(CONSISTENCY_STATUS),
-        state_file(APPLIED_SEED),
         state_file(LAST_KNOWN_GOOD),
         state_file(SCHEDULE_FILE),
         state_file(ALTERED_FILE),

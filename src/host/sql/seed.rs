@@ -7,55 +7,70 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use serde::{Deserialize, Serialize};
 use sha1::{Digest, Sha1};
 
 use super::heartbeat::HEARTBEAT_DATABASE;
 use super::privileges::{account, grants_of_role, read_grants, statements_for_role};
 use crate::config::{self, SeedConfig, SeedDatabase, SeedUser};
-use crate::sql::{LossyUtf8Column, quote_identifier, quote_literal};
-use crate::state::state_file::StateFile;
-use protocol::compatibility::{DecodeError, FileFormat};
+use crate::sql::{LossyUtf8Column, query_name_value_pairs, quote_identifier, quote_literal};
 
-pub const APPLIED_SEED: StateFile<AppliedSeed> = StateFile::safety_data("seeded.json", FileFormat::FIRST);
+/// The scopes of each account's role. They tell the grants of a former role from an operator's own.
+type RoleScopes = BTreeMap<String, Vec<String>>;
 
-/// The `seed.yml` that this member last applied.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct AppliedSeed {
-    /// During a rolling deploy, a member that restarts with the old configuration must not revert the new passwords.
-    digest: String,
-    /// The scopes of each account's role. They tell the grants of a former role from an operator's own.
-    scopes: BTreeMap<String, Vec<String>>,
-}
+/// The release's own tables that seeding creates, with their columns.
+///
+/// `seeded` has a row for each member, with the digest of the `seed.yml` that it last applied. During a rolling deploy, a
+/// member that restarts with the old file must not revert the new passwords. The row with the highest `serial` has the
+/// current [`RoleScopes`]. The record is a table, so that whatever replaces the accounts replaces the record too.
+const TABLES: [(&str, &str); 2] = [
+    ("heartbeat", "id INT PRIMARY KEY, token CHAR(36) NOT NULL"),
+    (
+        "seeded",
+        "member VARBINARY(255) PRIMARY KEY, digest CHAR(40) NOT NULL, serial BIGINT UNSIGNED NOT NULL, \
+         scopes LONGBLOB NOT NULL",
+    ),
+];
 
-/// Creates missing databases and users. If `seed_file` has changed, also updates existing users and drops removed
-/// ones. Returns a description of each change, without secrets.
-pub fn apply_seed_file(connection: &mut Conn, seed_file: &Path, state_dir: &Path) -> Result<Vec<String>> {
+/// Creates missing databases and users. Unless `member` has already applied this `seed_file` to this data, also updates
+/// existing users and drops removed ones. Returns a description of each change, without secrets.
+pub fn apply_seed_file(connection: &mut Conn, seed_file: &Path, member: &str) -> Result<Vec<String>> {
     let wanted: SeedConfig = config::load(seed_file)?;
     let text = std::fs::read(seed_file).with_context(|| format!("could not read {}", seed_file.display()))?;
-    let digest: String = Sha1::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();
-    let mut applied = match APPLIED_SEED.load(state_dir) {
-        // A damaged record must not keep the member from starting, so it counts as that of a new member.
-        Err(error) if matches!(error.downcast_ref(), Some(DecodeError::Corrupt(_))) => AppliedSeed::default(),
-        loaded => loaded?.unwrap_or_default(),
+    let mut changed = seed_databases(connection, &wanted)?;
+    let digest = digest_with_state_uuid(connection, &text)?;
+    let records: Vec<(String, String, u64, Vec<u8>)> = connection
+        .query(format!("SELECT member, digest, serial, scopes FROM {HEARTBEAT_DATABASE}.seeded ORDER BY serial"))
+        .context("could not read what has been seeded")?;
+    let already_applied = records.iter().any(|(name, applied, ..)| name == member && *applied == digest);
+    // A damaged record must not keep the member from starting, so it counts as that of a new cluster.
+    let (serial, mut scopes): (u64, RoleScopes) = match records.last() {
+        Some((_, _, serial, scopes)) => (*serial, serde_json::from_slice(scopes).unwrap_or_default()),
+        None => Default::default(),
     };
-    let changed = seed_databases_and_users(connection, &wanted, &applied, applied.digest == digest)?;
-    if applied.digest != digest {
-        applied.digest = digest;
-        applied
-            .scopes
-            .extend(wanted.users.iter().map(|user| (account(user), grants_of_role(user).into_keys().collect())));
-        APPLIED_SEED.save(state_dir, &applied)?;
+    changed.extend(seed_users(connection, &wanted, &scopes, already_applied)?);
+    if !already_applied {
+        scopes.extend(wanted.users.iter().map(|user| (account(user), grants_of_role(user).into_keys().collect())));
+        let [member, scopes] = [member, &serde_json::to_string(&scopes)?].map(quote_literal);
+        connection
+            .query_drop(format!(
+                "REPLACE INTO {HEARTBEAT_DATABASE}.seeded (member, digest, serial, scopes) \
+                 VALUES ({member}, '{digest}', {serial} + 1, {scopes})"
+            ))
+            .context("could not record what has been seeded")?;
     }
     Ok(changed)
 }
 
-fn seed_databases_and_users(
-    connection: &mut Conn,
-    wanted: &SeedConfig,
-    previous: &AppliedSeed,
-    already_applied: bool,
-) -> Result<Vec<String>> {
+/// Includes the state UUID, which every restore changes. The restored accounts may have been altered manually, or by a
+/// deploy that had reached only some members.
+fn digest_with_state_uuid(connection: &mut Conn, seed_text: &[u8]) -> Result<String> {
+    let status = query_name_value_pairs(connection, "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'")?;
+    let (_, state_uuid) = status.first().context("the server reports no state UUID")?;
+    let digest = Sha1::new().chain_update(state_uuid).chain_update(seed_text).finalize();
+    Ok(digest.iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
+fn seed_databases(connection: &mut Conn, wanted: &SeedConfig) -> Result<Vec<String>> {
     let mut changed = Vec::new();
     let existing: Vec<LossyUtf8Column> =
         connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("could not list databases")?;
@@ -68,20 +83,29 @@ fn seed_databases_and_users(
             changed.push(format!("database {}", database.name));
         }
     }
-    let heartbeat_table: Option<u8> = connection
-        .query_first(format!(
-            "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = '{HEARTBEAT_DATABASE}' AND TABLE_NAME = 'heartbeat'"
-        ))
-        .context("could not check for the heartbeat table")?;
-    if heartbeat_table.is_none() {
-        connection
-            .query_drop(format!(
-                "CREATE TABLE IF NOT EXISTS {HEARTBEAT_DATABASE}.heartbeat \
-                 (id INT PRIMARY KEY, token CHAR(36) NOT NULL) ENGINE=InnoDB"
-            ))
-            .context("could not create the heartbeat table")?;
-        changed.push(format!("table {HEARTBEAT_DATABASE}.heartbeat"));
+    let tables: Vec<LossyUtf8Column> = connection
+        .query(format!("SHOW TABLES FROM {HEARTBEAT_DATABASE}"))
+        .with_context(|| format!("could not list the tables of {HEARTBEAT_DATABASE}"))?;
+    for (table, columns) in TABLES {
+        if !tables.iter().any(|LossyUtf8Column(name)| name == table) {
+            connection
+                .query_drop(format!(
+                    "CREATE TABLE IF NOT EXISTS {HEARTBEAT_DATABASE}.{table} ({columns}) ENGINE=InnoDB"
+                ))
+                .with_context(|| format!("could not create the {table} table"))?;
+            changed.push(format!("table {HEARTBEAT_DATABASE}.{table}"));
+        }
     }
+    Ok(changed)
+}
+
+fn seed_users(
+    connection: &mut Conn,
+    wanted: &SeedConfig,
+    previous: &RoleScopes,
+    already_applied: bool,
+) -> Result<Vec<String>> {
+    let mut changed = Vec::new();
     for user in &wanted.users {
         if seed_user(connection, user, previous, already_applied)
             .with_context(|| format!("could not seed user {}@{}", user.name, user.host))?
@@ -89,7 +113,10 @@ fn seed_databases_and_users(
             changed.push(format!("user {}@{}", user.name, user.host));
         }
     }
-    for name in wanted.removed_users.iter().filter(|_| !already_applied) {
+    if already_applied {
+        return Ok(changed);
+    }
+    for name in &wanted.removed_users {
         for host in account_hosts(connection, name)? {
             let account = format!("{}@{}", quote_literal(name), quote_literal(&host));
             connection
@@ -119,7 +146,7 @@ fn account_hosts(connection: &mut Conn, name: &str) -> Result<Vec<String>> {
         .with_context(|| format!("could not look up user {name}"))
 }
 
-fn seed_user(connection: &mut Conn, user: &SeedUser, previous: &AppliedSeed, already_applied: bool) -> Result<bool> {
+fn seed_user(connection: &mut Conn, user: &SeedUser, previous: &RoleScopes, already_applied: bool) -> Result<bool> {
     // Hash locally: a plaintext password in a statement would appear in the server's logs and process list.
     let hash = native_password_hash(user.password.reveal());
     let current: Option<(String, u32)> = connection.query_first(format!(
@@ -145,7 +172,7 @@ fn seed_user(connection: &mut Conn, user: &SeedUser, previous: &AppliedSeed, alr
         connection.query_drop(format!("ALTER USER {account} WITH MAX_USER_CONNECTIONS {}", user.max_connections))?;
         changed = true;
     }
-    let former_scopes = previous.scopes.get(&account).map(Vec::as_slice).unwrap_or_default();
+    let former_scopes = previous.get(&account).map(Vec::as_slice).unwrap_or_default();
     for statement in statements_for_role(user, former_scopes, &read_grants(connection, user)?) {
         connection.query_drop(statement)?;
         changed = true;

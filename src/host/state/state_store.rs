@@ -18,7 +18,6 @@ use super::consistency_file::{CONSISTENCY_RECORD, CONSISTENCY_STATUS};
 use super::state_file::StateFile;
 use crate::clock::BootInstant;
 use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
-use crate::sql::seed::APPLIED_SEED;
 
 const MEMBER_STATE_FORMAT: FileFormat = FileFormat::FIRST;
 pub const MEMBER_STATE: StateFile<MemberState> = StateFile::safety_data("member-state.json", MEMBER_STATE_FORMAT);
@@ -159,7 +158,6 @@ impl StateStore {
             MAINTENANCE.ensure_format_known(&self.dir),
             CONSISTENCY_RECORD.ensure_format_known(&self.dir),
             CONSISTENCY_STATUS.ensure_format_known(&self.dir),
-            APPLIED_SEED.ensure_format_known(&self.dir),
         ];
         checks.into_iter().collect::<Result<()>>().map_err(|error| {
             anyhow!(
@@ -225,7 +223,7 @@ mod tests {
     #[test]
     fn safety_data_of_a_later_release_stops_the_start_and_is_never_replaced() {
         let later = r#"{"version": 2, "release": "7.0.0", "content": {}}"#;
-        let names = ["member-state", "fence", "maintenance", "differences", "consistency", "seeded"];
+        let names = ["member-state", "fence", "maintenance", "differences", "consistency"];
         check_all_rows(names.map(|name| format!("{name}.json")), |name| {
             let (temp, store) = temp_store();
             std::fs::write(temp.path().join(OUTCOME.name), later).unwrap();

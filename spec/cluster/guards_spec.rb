@@ -6,7 +6,7 @@ require_relative 'support/guide_page'
 
 # What an application, or anyone on its network, cannot do to a cluster with the default manifest.
 RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster do
-  app = { 'role' => 'schema', 'databases' => ['shop'], 'password' => 'secret' }
+  app = { 'role' => 'schema', 'databases' => ['shop'], 'may_create' => ['events'], 'password' => 'secret' }
   properties = { 'mariadb.seeded_databases' => ['shop', *CloudFoundry::DATABASES], 'mariadb.seeded_users.app' => app,
                  **CloudFoundry::USER_PROPERTIES,
                  'mariadb.event_scheduler' => true }
@@ -92,16 +92,18 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     member, file = standby, '/var/vcap/jobs/mariadb/config/seed.yml'
     seed = JSON.parse(lab.exec(member, 'cat', file).out)
     grants = [{ role: 'admin' }, { role: 'schema', databases: ['shop'], may_create: %w[views routines triggers] },
-              { role: 'schema', databases: ['shop'] }, { role: 'minimal' }].map do |role|
+              { role: 'schema', databases: ['shop'] }, { role: 'dml', databases: ['shop'] },
+              { role: 'minimal' }].map do |role|
       lab.exec(member, 'tee', file,
                stdin: JSON.dump(seed.merge('users' => [{ name: 'lowered', host: '%', password: 'secret', **role }])))
       lab.restart(member)
       rows(member, 'SHOW GRANTS FOR lowered').flatten.map do |line|
-        line.scan(/ALL|USAGE|INSERT|ROUTINE|TRIGGER|GRANT OPTION/)
+        line.scan(/ALL|USAGE|INSERT|DROP|EVENT|ROUTINE|TRIGGER|GRANT OPTION/)
       end
     end
     expect(grants)
-      .to match([[['ALL', 'GRANT OPTION']], [['USAGE'], include(/ALL|TRIGGER/)], [['USAGE'], ['INSERT']], [['USAGE']]])
+      .to match([[['ALL', 'GRANT OPTION']], [['USAGE'], include(/ALL|TRIGGER/)], [['USAGE'], %w[INSERT DROP]],
+                 [['USAGE'], ['INSERT']], [['USAGE']]])
   end
 
   it 'keep other hosts off the administrative port, and idle connections from blocking the others' do

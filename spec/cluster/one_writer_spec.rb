@@ -395,6 +395,7 @@ RSpec.describe 'the single writer', type: :cluster do
   end
 
   it 'runs scheduled events on the writer only, and on the new one after a switchover' do
+    rows(writer, "GRANT EVENT ON ledger.* TO 'client'")
     connect('proxy/0').query('CREATE EVENT ledger.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ledger.entries ' \
                              "VALUES (CONCAT('tick ', #{Lab::MEMBER_NAME}, ' ', UUID()))")
     ran_on = lambda do

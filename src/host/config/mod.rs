@@ -403,10 +403,10 @@ pub struct SeedUser {
     pub host: String,
     pub password: Secret,
     pub role: SeedUserRole,
-    /// Databases that a user with role `schema` can access.
+    /// Databases that a user with role `schema` or `dml` can access.
     #[serde(default)]
     pub databases: Vec<String>,
-    /// What a user with role `schema` can create besides tables and events.
+    /// What a user with role `schema` can create besides tables.
     #[serde(default)]
     pub may_create: Vec<StoredObjectKind>,
     /// `MAX_USER_CONNECTIONS` on each member; 0 means no per-user limit.
@@ -422,6 +422,8 @@ pub enum SeedUserRole {
     Admin,
     /// Reads and changes the databases listed for the user.
     Schema,
+    /// The same, without any DDL.
+    Dml,
     /// Read access to all databases and to the server's status.
     Reader,
     /// The same, and to the binary logs.
@@ -437,6 +439,7 @@ pub enum StoredObjectKind {
     Views,
     Routines,
     Triggers,
+    Events,
 }
 
 impl Config for SeedConfig {
@@ -452,9 +455,10 @@ impl Config for SeedConfig {
             ));
         }
         self.users.iter().enumerate().find_map(|(index, user)| {
-            let schema = user.role == SeedUserRole::Schema;
-            (schema == user.databases.is_empty())
-                .then(|| format!("users[{index}].databases: required for role schema, and not allowed for other roles"))
+            let needs_databases = matches!(user.role, SeedUserRole::Schema | SeedUserRole::Dml);
+            (needs_databases == user.databases.is_empty()).then(|| {
+                format!("users[{index}].databases: required for roles schema and dml, and not allowed for others")
+            })
         })
     }
 }

@@ -15,23 +15,9 @@ const GRANT_OPTION: &str = "GRANT OPTION";
 const READER: [&str; 4] = ["SELECT", "SHOW VIEW", "PROCESS", "SLAVE MONITOR"];
 /// Each of these reads the binary log, which holds deleted rows and the text of statements.
 const BINLOG_ACCESS: [&str; 2] = ["BINLOG MONITOR", "REPLICATION SLAVE"];
-const SCHEMA: [&str; 15] = [
-    "SELECT",
-    "INSERT",
-    "UPDATE",
-    "DELETE",
-    "DELETE HISTORY",
-    "CREATE",
-    "DROP",
-    "ALTER",
-    "INDEX",
-    "REFERENCES",
-    "CREATE TEMPORARY TABLES",
-    "LOCK TABLES",
-    "EXECUTE",
-    "SHOW VIEW",
-    "EVENT",
-];
+const DML: [&str; 7] = ["SELECT", "INSERT", "UPDATE", "DELETE", "LOCK TABLES", "EXECUTE", "SHOW VIEW"];
+/// What the role `schema` has besides [`DML`].
+const DDL: [&str; 7] = ["DELETE HISTORY", "CREATE", "DROP", "ALTER", "INDEX", "REFERENCES", "CREATE TEMPORARY TABLES"];
 
 /// An account's privileges by scope, both spelled as in `SHOW GRANTS`.
 type Grants = BTreeMap<String, BTreeSet<String>>;
@@ -56,22 +42,24 @@ pub(super) fn account(user: &SeedUser) -> String {
 
 pub(super) fn grants_of_role(user: &SeedUser) -> Grants {
     let to_set = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
+    // In a GRANT, `_` and `%` are wildcards unless escaped.
+    let scope = |name: &String| quote_identifier(&name.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%"));
+    let on_databases =
+        |names: &[&str]| user.databases.iter().map(|name| (format!("{}.*", scope(name)), to_set(names))).collect();
     match user.role {
         SeedUserRole::Minimal => Grants::new(),
         SeedUserRole::Reader => [(GLOBAL.to_owned(), to_set(&READER))].into(),
         SeedUserRole::Replica => [(GLOBAL.to_owned(), to_set(&[&READER[..], &BINLOG_ACCESS].concat()))].into(),
         SeedUserRole::Admin => [(GLOBAL.to_owned(), to_set(&[ALL, GRANT_OPTION]))].into(),
+        SeedUserRole::Dml => on_databases(&DML),
         SeedUserRole::Schema => {
             let optional = user.may_create.iter().flat_map(|kind| match kind {
                 StoredObjectKind::Views => ["CREATE VIEW"].as_slice(),
                 StoredObjectKind::Routines => &["CREATE ROUTINE", "ALTER ROUTINE"],
                 StoredObjectKind::Triggers => &["TRIGGER"],
+                StoredObjectKind::Events => &["EVENT"],
             });
-            let privileges: Vec<&str> = SCHEMA.iter().chain(optional).copied().collect();
-            // In a GRANT, `_` and `%` are wildcards unless escaped.
-            let scope =
-                |name: &String| quote_identifier(&name.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%"));
-            user.databases.iter().map(|name| (format!("{}.*", scope(name)), to_set(&privileges))).collect()
+            on_databases(&DML.iter().chain(&DDL).chain(optional).copied().collect::<Vec<_>>())
         }
     }
 }
@@ -97,8 +85,8 @@ pub(super) fn statements_for_role(user: &SeedUser, former_scopes: &[String], cur
             if scope == GLOBAL || wanted.is_empty() {
                 statements.push(format!("REVOKE {ALL} ON {scope} FROM {account}"));
             } else {
-                let optional = ["CREATE VIEW", "CREATE ROUTINE", "ALTER ROUTINE", "TRIGGER"];
-                current.extend(SCHEMA.into_iter().chain(optional).map(str::to_owned));
+                let optional = ["CREATE VIEW", "CREATE ROUTINE", "ALTER ROUTINE", "TRIGGER", "EVENT"];
+                current.extend(DML.into_iter().chain(DDL).chain(optional).map(str::to_owned));
             }
         }
         let list = |from: &BTreeSet<String>, without| {
@@ -118,7 +106,7 @@ mod tests {
     fn only_the_difference_to_the_role_is_granted_or_revoked() {
         let admin = "GRANT ALL PRIVILEGES ON *.* TO `a`@`%` IDENTIFIED BY PASSWORD '*9' WITH GRANT OPTION MAX_USER_CONNECTIONS 2";
         let owner = "GRANT ALL PRIVILEGES ON `x\\_y`.* TO `a`@`%`";
-        let rows: [(_, _, &[&str]); 8] = [
+        let rows: [(_, _, &[&str]); 9] = [
             ("admin", admin, &[]),
             ("minimal", admin, &["REVOKE ALL PRIVILEGES ON *.*", "REVOKE GRANT OPTION ON *.*"]),
             ("minimal", owner, &["REVOKE ALL PRIVILEGES ON `x\\_y`.*"]),
@@ -136,9 +124,14 @@ mod tests {
             (
                 "schema, databases: [x_y], may_create: [views]",
                 owner,
-                &["REVOKE ALTER ROUTINE, CREATE ROUTINE, TRIGGER ON `x\\_y`.*"],
+                &["REVOKE ALTER ROUTINE, CREATE ROUTINE, EVENT, TRIGGER ON `x\\_y`.*"],
             ),
-            ("schema, databases: [x_y], may_create: [views, routines, triggers]", owner, &[]),
+            ("schema, databases: [x_y], may_create: [views, routines, triggers, events]", owner, &[]),
+            (
+                "dml, databases: [x_y]",
+                "GRANT SELECT, INSERT, UPDATE, DELETE, DROP, LOCK TABLES, EXECUTE ON `x\\_y`.* TO `a`@`%`",
+                &["REVOKE DROP ON `x\\_y`.*", "GRANT SHOW VIEW ON `x\\_y`.*"],
+            ),
         ];
         for (role, line, expected) in rows {
             let user = serde_yaml::from_str(&format!("{{name: a, host: '%', password: p, role: {role}}}")).unwrap();

@@ -110,9 +110,9 @@ RSpec.describe 'templates/', type: :rendering do
       end
     end
     groups.flat_map do |group|
+      spec = instances_of.(group).first.merge('persistent_disk' => group['persistent_disk_type'] ? 1024 : 0)
       group['jobs'].map do |j|
-        [j['name'],
-         render_job(j['name'], properties: j['properties'] || {}, links: links.to_h, spec: instances_of.(group).first)]
+        [j['name'], render_job(j['name'], properties: j['properties'] || {}, links: links.to_h, spec: spec)]
       end
     end.to_h
   end
@@ -135,7 +135,8 @@ RSpec.describe 'templates/', type: :rendering do
     stub = {
       'name' => 'cf', 'releases' => [{ 'name' => 'pxc' }],
       'instance_groups' => [
-        { 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] },
+        { 'name' => 'database', 'persistent_disk_type' => '10GB',
+          'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] },
         *controller_groups
       ],
       'variables' => [*databases, *pxc_passwords, 'cf_mysql_proxy_api_password'].map do |name|

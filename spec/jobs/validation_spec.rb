@@ -82,6 +82,11 @@ RSpec.describe 'Property validation', type: :rendering do
     end
   end
 
+  it 'refuses a member without a persistent disk' do
+    expect { render('mariadb', 'validation/mariadb', spec: instance_spec(1).merge('persistent_disk' => 0)) }
+      .to raise_error(/persistent disk: this instance group has none.*persistent_disk_type/)
+  end
+
   user = lambda do |settings|
     { 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'top-secret' }.merge(settings) } }
   end

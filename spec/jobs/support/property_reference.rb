@@ -15,6 +15,8 @@ class PropertyReference
     def link(_) = self
     def if_link(_) = nil
     def instances = []
+    def spec = self
+    def persistent_disk = nil
   end
 
   def initialize(job)

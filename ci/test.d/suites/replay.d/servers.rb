@@ -122,8 +122,9 @@ module Replay
       # A standby that needs five times as long as the plain server may take counts as hung.
       provider = { 'gmcast.listen_addr' => "tcp://#{@addresses[index]}:4567", 'repl.causal_read_timeout' => 'PT15S' }
       properties = PROPERTIES.merge('series' => Lab::Series.chosen.name, 'provider_options' => provider)
+      spec = instances[index].merge('persistent_disk' => 10_000)
       JobTemplates::Job.new(Lab::RELEASE, 'mariadb')
-        .render('config/my.cnf', properties: properties, links: links, spec: instances[index])
+        .render('config/my.cnf', properties: properties, links: links, spec: spec)
     end
   end
 end

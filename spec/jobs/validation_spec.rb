@@ -82,6 +82,11 @@ RSpec.describe 'Property validation', type: :rendering do
     end
   end
 
+  it 'accepts the filter of a second site for one member' do
+    filter = { 'additional_my_cnf' => { 'mysqld' => { 'replicate_wild_ignore_table' => 'mariadb_galera.%' } } }
+    expect(errors('mariadb', filter, links: links(count: 1))).to eq([])
+  end
+
   it 'refuses a member without a persistent disk' do
     expect { render('mariadb', 'validation/mariadb', spec: instance_spec(1).merge('persistent_disk' => 0)) }
       .to raise_error(/persistent disk: this instance group has none.*persistent_disk_type/)
@@ -215,6 +220,13 @@ RSpec.describe 'Property validation', type: :rendering do
       end,
       [mysqld.('innodb_buffer_pool_size' => '2G'),
        /\Aadditional_my_cnf.mysqld.innodb_buffer_pool_size: must not be set/],
+      *%w[binlog_ignore_db binlog-do-db replicate-do-db replicate_ignore_t loose_REPLICATE_wild_do_table
+          source.replicate_ignore_db replicate_wild_ignore_table replicate_rewrite_db slave_skip_errors slave_exec_mode
+          skip-wsrep-slave-FK-checks innodb_undo_directory innodb_force_recovery debug-no-sync].map do |name|
+        [mysqld.(name => 'x'), /\Aadditional_my_cnf.mysqld.#{name}: must not be set: .* Remove it/]
+      end,
+      [mysqld.('innodb_flush_method' => 'nosync'), /must not be nosync or littlesync: a power loss/],
+      [mysqld.('replicate_wild_ignore_table' => 'mariadb_galera.%'), /is only for a replica with one member/],
       # Covers: H11, G1
       *%w[wsrep_provider_options wsrep-provider-options WSREP_Provider_Options loose_wsrep-new-cluster
           wsrep_provider_opt wsrep_cluster_address

@@ -107,6 +107,23 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     expect(lab.exec(0, 'grep', '-rl', 'hunter2', '/var/vcap/sys/log/').out).to eq('')
   end
 
+  it 'refuses lower_case_table_names in pre-start if that would hide a table' do
+    rows(0, 'CREATE DATABASE cased; CREATE TABLE cased.Orders (id INT PRIMARY KEY)')
+    expect { deploy('mariadb.additional_my_cnf' => { 'server' => { 'loose-lower-case-table-n' => 1 } }) }
+      .to raise_error(Lab::Error, /pre-start scripts failed.*would hide table cased.Orders/m)
+    expect(value(1, 'SELECT COUNT(*) FROM cased.Orders')).to eq('0')
+  end
+
+  it 'refuses to create an empty data directory beside the data of pxc-release' do
+    lab.stop(1)
+    sh(1, 'cd /var/vcap/store; mv mariadb kept; mkdir -m 700 pxc-mysql; touch pxc-mysql/ibdata1')
+    expect { lab.start(1) }.to raise_error(Lab::Error, /pre-start scripts failed.*has the data of pxc-release/m)
+    expect(lab.exec(1, 'test', '-e', data_path(1))).not_to be_ok
+  ensure
+    sh(1, 'cd /var/vcap/store; rm -rf mariadb pxc-mysql; mv kept mariadb')
+    lab.start(1)
+  end
+
   it 'refuses a new cluster_name in pre-start while the cluster runs, and accepts it after a stop' do
     write(0, 'before the rename')
     renamed = { 'mariadb.cluster_name' => 'renamed' }

@@ -18,6 +18,7 @@ use protocol::exit_codes::ProgramExit;
 use supervisor::bosh_hooks::leave_gate::LeaveGate;
 use supervisor::bosh_hooks::{leave_refusal, post_deploy, post_start, post_stop, unconfigured};
 use supervisor::deploy_checks::cluster_name_check::check_cluster_name;
+use supervisor::deploy_checks::existing_data_check::ensure_no_predecessor_data;
 use supervisor::deploy_checks::group_name_check::ensure_group_not_renamed;
 use supervisor::deploy_checks::option_check::{self, ensure_my_cnf_valid_for_11_8};
 use supervisor::deploy_checks::release_check::{OLDEST_COMPATIBLE_RELEASE, ensure_peers_compatible};
@@ -90,6 +91,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             ensure_peers_compatible(OLDEST_COMPATIBLE_RELEASE, &peers)?;
             if let Err(refusal) = check_cluster_name(&config.cluster.name, &peers) {
                 bail!("{refusal}");
+            }
+            if let Some(disk) = &config.paths.persistent_disk {
+                ensure_no_predecessor_data(disk, &config.mariadb.data_dir)?;
             }
             startup_setup::ensure_space_for_new_datadir(&config)?;
             startup_setup::initialize_datadir_if_empty(&config, &CancellableJobProgress::default())?;

@@ -1,10 +1,12 @@
 //! The checks that stop a deploy before it does harm, or hold it until a member is ready.
 //!
-//! - Before a start: [`cluster_name_check`], [`release_check`], and [`option_check`] with [`rejected_options`].
+//! - Before a start: [`cluster_name_check`], [`release_check`], [`existing_data_check`], and [`option_check`] with
+//!   [`rejected_options`].
 //! - Before a MariaDB upgrade: [`upgrade_check`], [`removed_options`].
 //! - After a start: [`readiness`].
 
 pub mod cluster_name_check;
+pub mod existing_data_check;
 pub mod group_name_check;
 pub mod option_check;
 pub mod readiness;

@@ -15,13 +15,17 @@ use host::mariadbd::start_marks::SUPERVISED_ARGUMENT;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::child_command::mariadb_command;
 
+use super::existing_data_check::ensure_names_are_lower_case;
 use super::rejected_options::{find_provider_options, find_rejected_provider_option, find_rejected_server_option};
 use super::removed_options::{RemovedOptionEffect, find_removed_options};
 use super::upgrade_check::UpgradeBlocker;
 
 const DRY_RUN_STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The file in the scratch directory that receives the stdout of a dry run.
+const STDOUT_FILE: &str = "stdout";
 
-/// Fails if `my.cnf` has an unknown option or an invalid value. The error names the option and its property.
+/// Fails if `my.cnf` has an unknown option, an invalid value, or a value that does not fit the data. The error names
+/// the option and its property.
 pub fn ensure_options_accepted(config: &MemberConfig) -> Result<()> {
     let my_cnf = read_my_cnf(config)?;
     // The run directory is a tmpfs, so the check also works if the disks are full.
@@ -37,6 +41,12 @@ pub fn ensure_options_accepted(config: &MemberConfig) -> Result<()> {
             bail!("could not run mariadbd ({status}): {last_line}. Check that the packages match the stemcell");
         };
         bail!("mariadbd rejects my.cnf: {reason}. Check the property additional_my_cnf, and deploy again");
+    }
+    // The server's own list of values covers every spelling of the option.
+    let values = fs::read(scratch.path().join(STDOUT_FILE)).context("could not read the output of mariadbd")?;
+    if String::from_utf8_lossy(&values).lines().any(|line| line.split_whitespace().eq(["lower-case-table-names", "1"]))
+    {
+        ensure_names_are_lower_case(&config.mariadb.data_dir)?;
     }
     // `--help` does not load Galera. This run does, and then fails on the address before it opens a port or InnoDB.
     let scratch_gcache = format!("gcache.size=1M;gcache.dir={};gcache.name=galera.cache", scratch.path().display());
@@ -66,7 +76,7 @@ fn dry_run(
             .arg(SUPERVISED_ARGUMENT)
             .args(arguments)
             .stdin(Stdio::null())
-            .stdout(Stdio::null())
+            .stdout(File::create(scratch_dir.join(STDOUT_FILE))?)
             .stderr(File::create(&stderr_path)?)
             .spawn()?;
         let progress = CancellableJobProgress::default();

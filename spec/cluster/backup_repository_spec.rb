@@ -127,14 +127,14 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     configure_backup
     expect_no_new_backup
     expect(error_text(expect_success(backup(0, 'take'))))
-      .to include('backup 29990101T000000Z-mysql-0 fails authentication')
-    expect(wait_warning('BackupRepositoryFault', /failed to remove old backups/)).to include('29990101T000000Z-mysql-0')
+      .to include('backup 29990101T000000Z-mysql-0 did not match any authentication key')
     expect(backup_names).to include(name)
     expect(JSON.parse(backup(0, 'list', '--json').out)['backups'].size).to eq(2)
     expect(wait_warning('BackupRepositoryFault', /failed to authenticate/))
       .to match(/3 files, such as .* are ignored, because they are forged/)
+    expect(backup_warnings.grep(/failed to remove/)).to eq([])
     expect(error_text(expect_success(backup(0, 'remove', '29990101T000000Z-mysql-0'))))
-      .to include('backup 29990102T000000Z-mysql-0 fails')
+      .to include('backup 29990102T000000Z-mysql-0 did not match')
   end
 
   it 'reads old backups after a key rotation or the loss of the key, and keeps them' do

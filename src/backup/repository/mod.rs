@@ -74,6 +74,23 @@ impl fmt::Display for SegmentUnreadable {
 
 impl std::error::Error for SegmentUnreadable {}
 
+/// Error of [`BackupRepository::prune_binlogs`] while the backup with this name fails authentication.
+#[derive(Debug)]
+pub(crate) struct UnauthenticatedBackup(String);
+
+impl fmt::Display for UnauthenticatedBackup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "no binlogs were removed, because backup {} did not match any authentication key. To use that backup, add \
+             its key to authentication.old_keys, unless the key was leaked",
+            self.0.escape_debug()
+        )
+    }
+}
+
+impl std::error::Error for UnauthenticatedBackup {}
+
 /// Error for an attempt to change a repository that belongs to another cluster.
 #[derive(Debug)]
 pub(crate) struct ForeignRepository {
@@ -490,18 +507,12 @@ impl BackupRepository {
     pub(crate) fn prune_binlogs(&self) -> Result<()> {
         // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
         let (keys, inventory) = (self.list_keys("logs")?, self.inventory_for_writing()?);
-        // The command has a placeholder, because a forged name could contain shell code.
-        let remedy = format!("If you are sure that the backup is not needed, run `{BACKUP_COMMAND} remove BACKUP`");
         let mut manifests = inventory.unauthenticated.iter().filter(|key| key.ends_with(MANIFEST_FILE));
         if let Some(name) = manifests.find_map(|key| backup_name_of_key(key)) {
-            bail!(
-                "no binlogs are removed while backup {} fails authentication. To use that backup, add its key to \
-                 authentication.old_keys, unless the key was leaked. {remedy}",
-                name.escape_debug()
-            );
+            bail!(UnauthenticatedBackup(name.to_owned()));
         }
         if let Some(name) = inventory.unreadable.keys().next() {
-            bail!("no binlogs are removed while backup {name} is unreadable. {remedy}");
+            bail!("no binlogs were removed, because backup {name} was unreadable. `{BACKUP_COMMAND} list` shows why");
         }
         let backups = [inventory.backups, inventory.foreign].concat();
         let unneeded_keys = keys.iter().map(String::as_str).filter(|key| {

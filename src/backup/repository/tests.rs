@@ -75,7 +75,7 @@ fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
 
     let [_, needed] = [(3, 9), (9, 10)].map(|range| put_segment(&repository, range));
     let blocked = repository.prune_binlogs().unwrap_err().to_string();
-    assert!(blocked.contains("backup 3 is unreadable") && blocked.contains("backup remove"), "{blocked}");
+    assert!(blocked.contains("backup 3 was unreadable") && blocked.contains("backup list"), "{blocked}");
     assert_eq!(repository.list_segments(None).unwrap().len(), 2, "unreadable backups may need any segment");
     unreadable.keys().for_each(|name| repository.remove_backup(name).unwrap());
     repository.prune_binlogs().unwrap();
@@ -97,7 +97,7 @@ fn files_of_an_unknown_key_are_reported_and_never_pruned() {
     assert_eq!(inventory.next_sequence_number(Timestamp(50_000)), 50);
 
     let blocked = new.prune_binlogs().unwrap_err().to_string();
-    assert!(blocked.contains("backup 3 fails authentication") && blocked.contains("old_keys"), "{blocked}");
+    assert!(blocked.contains("backup 3 did not match") && blocked.contains("old_keys"), "{blocked}");
     assert_eq!(new.list_segments(None).unwrap(), [expired], "backup 3 may need any segment");
     new.remove_backup("3").unwrap();
     new.prune_binlogs().unwrap();

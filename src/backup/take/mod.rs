@@ -40,8 +40,8 @@ use crate::output::{print_backup_removed, print_wrapped};
 use crate::rebuild::mariabackup_log::{self, MariabackupSummary};
 use crate::rebuild::prepared_datadir::{staging_bytes, wait_for_mariabackup};
 use crate::rebuild::server_settings::query_server_settings;
-use crate::repository::data_object_key;
 use crate::repository::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
+use crate::repository::{UnauthenticatedBackup, data_object_key};
 use crate::rules::binlog_chain::last_commit_in_chain;
 use crate::rules::retention::{backups_to_displace, estimate_stored_bytes, expendable_backups, expired_backups};
 use crate::rules::task_assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
@@ -116,7 +116,9 @@ fn report_prune_errors(context: &BackupContext, errors: &[anyhow::Error]) -> Res
     for error in errors {
         command_line::print_error("warning", format!("{error:#}"));
     }
-    match errors {
+    // The scheduler reports such backups itself, and only until their key is added.
+    let lasting: Vec<_> = errors.iter().filter(|error| !error.is::<UnauthenticatedBackup>()).collect();
+    match &lasting[..] {
         [] => context.clear_failure(BackupTask::Prune),
         [only] => context.record_failure(BackupTask::Prune, format!("{only:#}")),
         [first, rest @ ..] => context.record_failure(BackupTask::Prune, format!("{first:#} (and {} more)", rest.len())),

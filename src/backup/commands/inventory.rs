@@ -92,8 +92,9 @@ pub fn list_backups(context: &BackupContext, json: bool) -> Result<ProgramExit> 
     for (name, reason) in &inventory.unreadable {
         print_line!("");
         print_wrapped(&format!(
-            "{name} is unusable: {reason}. No binlogs are pruned until it is usable or \
-             removed: `{BACKUP_COMMAND} remove {name}`"
+            "{name} is unusable: {reason}. No binlogs are pruned until it is usable or removed. If the storage has \
+             archived it, or its permissions are wrong, correct that. Only if it is not needed, run \
+             `{BACKUP_COMMAND} remove {name}`"
         ));
     }
     Ok(ProgramExit::Done)

@@ -148,7 +148,7 @@ pub(crate) struct BackupInventory {
     pub owner: Option<String>,
     /// Names of backup directories that have no `backup.json`.
     pub unfinished: Vec<String>,
-    /// The backups whose `backup.json` is authentic but that cannot be used, by name, each with the reason.
+    /// The backups whose `backup.json` is authentic or cannot be read, and that cannot be used, by name, each with the reason.
     pub unreadable: BTreeMap<String, String>,
     /// Storage keys of the manifests and verification records that fail authentication.
     pub unauthenticated: Vec<String>,
@@ -232,12 +232,23 @@ impl BackupRepository {
                 inventory.unfinished.push(name.to_owned());
                 continue;
             }
-            let Some(json) = self.read_authentic_json(&manifest_key(name))? else {
-                inventory.unauthenticated.push(manifest_key(name));
-                continue;
+            let files = self.read_authentic_json(&manifest_key(name)).and_then(|json| {
+                let Some(json) = json else { return Ok(None) };
+                Ok(Some((json, self.newest_verification(name, &keys, &mut inventory.unauthenticated)?)))
+            });
+            // Messages put the name of an unreadable backup into a command, and nothing has authenticated this one.
+            let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+            let files = match files {
+                Err(error) if !is_fault_of_one_file(&error) => return Err(error),
+                Ok(Some(files)) => Ok(files),
+                Err(error) if is_plain => Err(error),
+                Ok(None) | Err(_) => {
+                    inventory.unauthenticated.push(manifest_key(name));
+                    continue;
+                }
             };
-            let newest_record = self.newest_verification(name, &keys, &mut inventory.unauthenticated)?;
             let decode = || {
+                let (json, newest_record) = files?;
                 let manifest: BackupManifest = MANIFEST_FORMAT.decode(&json).context("could not read backup.json")?;
                 let has_data = manifest.name == name && keys.contains(&data_object_key_from_manifest(&manifest));
                 ensure!(has_data, "its data file is missing");
@@ -522,6 +533,16 @@ impl BackupRepository {
             .remove_all(&unneeded_keys.collect::<Vec<_>>())
             .with_context(|| format!("could not remove old binlogs from {self}"))
     }
+}
+
+/// Returns whether `error` concerns only the file that was read. After a timeout or an outage, the other files are in
+/// doubt too.
+fn is_fault_of_one_file(error: &anyhow::Error) -> bool {
+    use io::ErrorKind::{IsADirectory, NotFound, PermissionDenied};
+    error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()).any(|cause| {
+        matches!(cause.kind(), NotFound | PermissionDenied | IsADirectory)
+            || cause.raw_os_error() == Some(nix::libc::ELOOP)
+    })
 }
 
 enum DecodeFailure {

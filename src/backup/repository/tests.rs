@@ -83,6 +83,22 @@ fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
 }
 
 #[test]
+fn unreadable_manifest_does_not_hide_the_other_backups() {
+    let dir = tempfile::tempdir().unwrap();
+    let repository = repository_in(dir.path(), access("a"));
+    put_backup(&repository, &manifest(9)).unwrap();
+    for (name, target) in [("x", "nowhere"), ("y", "backup.json"), ("z", "."), ("$(id)", "nowhere")] {
+        fs::create_dir(dir.path().join("full").join(name)).unwrap();
+        std::os::unix::fs::symlink(target, dir.path().join(manifest_key(name))).unwrap();
+    }
+    let BackupInventory { backups, unreadable, unauthenticated, .. } = repository.inventory().unwrap();
+    assert_eq!((names(&backups), unauthenticated), (vec!["9"], vec![manifest_key("$(id)")]));
+    assert_eq!(Vec::from_iter(unreadable.keys()), ["x", "y", "z"]);
+    put_backup(&repository, &manifest(10)).unwrap();
+    repository.prune_binlogs().unwrap_err();
+}
+
+#[test]
 fn files_of_an_unknown_key_are_reported_and_never_pruned() {
     let dir = tempfile::tempdir().unwrap();
     let [old, new, both] = ["a", "b", "ba"].map(|letters| repository_in(dir.path(), access(letters)));

@@ -79,7 +79,11 @@ fn simplify_error(service: &str, error: object_store::Error) -> anyhow::Error {
     let field = |name: &str| message.split_once(&format!("<{name}>"))?.1.split(['<', '\n']).next();
     match field("Code") {
         Some(code) => {
-            anyhow!("{service} returned {}", [code, field("Message").unwrap_or_default()].join(" ").trim_end())
+            let text = format!("{service} returned {code} {}", field("Message").unwrap_or_default());
+            // The object has been deleted since it was listed, or a lifecycle rule has archived it.
+            let is_absent = ["NoSuchKey", "InvalidObjectState", "BlobNotFound", "BlobArchived"].contains(&code);
+            let kind = if is_absent { std::io::ErrorKind::NotFound } else { std::io::ErrorKind::Other };
+            std::io::Error::new(kind, text.trim_end()).into()
         }
         None => anyhow!("{}", message.chars().take(200).collect::<String>()),
     }

@@ -147,7 +147,7 @@ impl Read for FileDownload {
             bytes.truncate(length);
             Ok(bytes)
         });
-        self.bytes = read.map_err(io::Error::other)?;
+        self.bytes = read.map_err(|error| error.downcast().unwrap_or_else(io::Error::other))?;
         self.bytes.as_slice().read(buffer)
     }
 }

@@ -26,6 +26,31 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     end
   end
 
+  it 'names a corrupt table on the writer, and repairs it with the steps of the runbook' do
+    writer = lab.members.find { |member| value(member, 'SELECT @@read_only') == '0' }
+    rows(writer, 'CREATE DATABASE damaged; CREATE TABLE damaged.docs (id INT PRIMARY KEY, v BLOB); ' \
+                 "INSERT INTO damaged.docs SELECT seq, REPEAT('x', 3500) FROM damaged.seq_1_to_200")
+    # The server must read the page from the disk.
+    rows(writer, 'SET GLOBAL innodb_buffer_pool_dump_at_shutdown = OFF')
+    lab.stop(writer)
+    lab.exec(writer, 'rm', '-f', "#{data_path(writer)}/ib_buffer_pool")
+    lab.exec(writer, 'dd', "of=#{data_path(writer)}/damaged/docs.ibd", 'bs=1', "seek=#{(20 << 14) + 5000}",
+             'conv=notrunc', stdin: 'damaged')
+    lab.start(writer)
+    expect(ctl(writer, 'switchover', writer, limit: 200)).to be_ok
+    scan = 'SELECT SUM(LENGTH(v)) FROM damaged.docs'
+    expect(lab.sql(writer, scan).err).to match(/ERROR (1034|1877)/)
+    status = wait('the status to name the table') do
+      ctl(0, 'status').text.gsub(/\s+/, ' ').then { |text| text if text.include?('damaged/docs') }
+    end
+    expect(status).to match(/#{writer}.*missing or corrupt/)
+    expect(ctl(writer, 'switchover', limit: 200)).to be_ok
+    source = status[%r{repair --from (mysql/\d)}, 1]
+    expect(ctl(writer, 'repair', '--from', source, '--confirm-data-loss', writer, limit: 200)).to be_ok
+    wait_status_healthy
+    expect(lab.members.map { |member| value(member, scan) }).to all(eq('700000'))
+  end
+
   it 'restores the accounts that a dump of all databases has emptied on the other members' do
     expected, before = accounts(0), old_data_dirs(1)
     login = "--no-defaults --socket=#{Lab::SOCKET}"

@@ -270,6 +270,30 @@ pub fn tables_with_missing_tablespace(log: &str) -> Vec<String> {
     tables
 }
 
+/// Returns up to 20 tables, as `schema/table`, in whose files InnoDB has met a corrupt page since the last server start.
+pub fn tables_with_corrupt_pages(log: &str) -> Vec<String> {
+    const MAX_TABLES: usize = 20;
+    let mut tables: Vec<String> = Vec::new();
+    for line in log.lines() {
+        if classify_line(line) == Some(LogMarkerKind::ServerStarted) {
+            tables.clear();
+        } else if let Some(name) = parse_corrupt_page(line)
+            && !tables.iter().any(|known| known == name)
+            && tables.len() < MAX_TABLES
+        {
+            tables.push(name.to_owned());
+        }
+    }
+    tables
+}
+
+/// Parses the message of `buf_page_t::read_complete`. The log's prefix has no bracket, so a quoted statement on the same
+/// line cannot imitate it.
+fn parse_corrupt_page(line: &str) -> Option<&str> {
+    let message = line.split_once('[')?.1.strip_prefix("ERROR] InnoDB: Failed to read page ")?;
+    Some(message.split_once(" from file './")?.1.split_once(".ibd': ")?.0)
+}
+
 /// Log phrases that precede the name of a table with a missing tablespace file.
 const MISSING_TABLESPACE_MARKERS: [&str; 2] =
     ["Could not find a valid tablespace file for ", "gnoring tablespace for "];
@@ -673,6 +697,16 @@ mod tests {
         let asked = "2026-11-21 12:06:05 0 [Note] WSREP: Member 2.0 (mysql/1) requested state transfer from '*any*', but it is impossible to select State Transfer donor: Resource temporarily unavailable";
         let found = "2026-11-21 12:06:05 2 [Note] WSREP: Requesting state transfer: success, donor: 1";
         assert_eq!([is_donor_selected(asked), is_donor_selected(&format!("{asked}\n{found}\nx"))], [false, true]);
+    }
+
+    #[test]
+    fn corrupt_table_is_reported_once_and_until_a_restart() {
+        let line = "2027-01-03 09:01:02 7 [ERROR] InnoDB: Failed to read page 100 from file './shop/docs.ibd': Page read from tablespace is corrupted.\n";
+        let start = "2027-01-03 09:02:00 0 [Note] Starting MariaDB 10.11.19-MariaDB source revision x as process 7\n";
+        let quoted = format!("2027-01-03 09:01:02 7 [ERROR] Slave SQL: Query: 'DROP TABLE t -- {line}");
+        assert_eq!(tables_with_corrupt_pages(&line.repeat(2)), ["shop/docs"]);
+        assert!(tables_with_corrupt_pages(&[line, start].concat()).is_empty());
+        assert!(tables_with_corrupt_pages(&quoted).is_empty());
     }
 
     // Covers: T14

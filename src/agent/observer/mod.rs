@@ -1,6 +1,7 @@
 //! Collects the agent's full observation of the local member, including which peers it can reach. Makes no decisions,
 //! and every probe has a timeout.
 
+mod corrupt_tables;
 pub mod detected_events;
 pub(crate) mod disk_probe;
 mod disk_usage_monitor;
@@ -18,7 +19,9 @@ mod write_rate;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use galera::log_markers::{LogMarker, log_markers_of_last_run, tables_with_missing_tablespace};
+use galera::log_markers::{
+    LogMarker, log_markers_of_last_run, tables_with_corrupt_pages, tables_with_missing_tablespace,
+};
 use galera::sst_log::{SstFailure, last_sst_failure};
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
@@ -38,6 +41,7 @@ use protocol::types::cluster_topology::Member;
 use protocol::types::crash_stats::CrashStats;
 use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe};
 
+use self::corrupt_tables::CorruptTables;
 use self::disk_probe::DiskWriteProbe;
 use self::disk_usage_monitor::DiskUsageMonitor;
 use self::global_status::GlobalStatus;
@@ -57,6 +61,7 @@ const ARBITRATOR_TIMEOUT: Duration = Duration::from_secs(1);
 struct ErrorLogScan {
     findings: Vec<LogMarker>,
     missing_tables: Vec<String>,
+    corrupt_tables: Vec<String>,
     /// With the time at which it was first seen.
     sst_failure: Option<(SstFailure, Instant)>,
 }
@@ -75,6 +80,7 @@ pub struct MemberObserver {
     log_probe: Arc<DiskWriteProbe>,
     /// Size of the error log in bytes at the last scan, and that scan's result.
     log_scan: Mutex<(u64, ErrorLogScan)>,
+    corrupt_tables: Mutex<CorruptTables>,
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
     client_count: Mutex<Option<(Instant, Option<u64>)>>,
     status_monitor: Mutex<StatusMonitor>,
@@ -100,6 +106,7 @@ impl MemberObserver {
             tmp_probe: Arc::default(),
             log_probe: Arc::default(),
             log_scan: Mutex::default(),
+            corrupt_tables: Mutex::default(),
             ports: Mutex::default(),
             client_count: Mutex::default(),
             status_monitor: Mutex::default(),
@@ -131,6 +138,9 @@ impl MemberObserver {
             observation.missing_tables =
                 scan.missing_tables.into_iter().filter(|table| datadir.is_tablespace_missing(table)).collect();
             observation.missing_tables.extend(datadir.tables_missing_from_sst());
+            if let Ok(mut corrupt) = self.corrupt_tables.lock() {
+                observation.missing_tables.extend(corrupt.update(&self.config.mariadb.data_dir, &scan.corrupt_tables));
+            }
             observation.monitoring.sst_failure =
                 scan.sst_failure.filter(|(_, at)| at.elapsed() < SST_FAILURE_PERIOD).map(|(failure, _)| failure);
             observation.monitoring.client_connections = self.count_clients(&observation);
@@ -194,6 +204,7 @@ impl MemberObserver {
                 ErrorLogScan {
                     findings: log_markers_of_last_run(&text),
                     missing_tables: tables_with_missing_tablespace(&text),
+                    corrupt_tables: tables_with_corrupt_pages(&text),
                     sst_failure,
                 },
             );

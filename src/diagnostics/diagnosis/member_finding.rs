@@ -486,8 +486,8 @@ impl fmt::Display for MemberFinding {
             MemberFinding::WritesStalled(stall) => write_stall_message(f, stall),
             MemberFinding::TableMissing(tables) => write!(
                 f,
-                "{}: the table's data file is missing on this member. The first write to the table makes it leave the \
-                 cluster as inconsistent",
+                "{}: the table's data file is missing or corrupt on this member. A write to the table can make it leave \
+                 the cluster as inconsistent",
                 format_names(tables)
             ),
             MemberFinding::ReadOnly => f.write_str("read_only is ON"),

@@ -51,7 +51,7 @@ pub struct Observation {
     pub write_stall: Option<WriteStall>,
     /// `None` in a deployment without proxies, where all members accept writes.
     pub writer: Option<WriterStatus>,
-    /// Tables (`schema/table`) with missing files, as logged by MariaDB since it started or by the last SST.
+    /// Tables (`schema/table`) with missing or corrupt files, as logged by MariaDB since it started or by the last SST.
     pub missing_tables: Vec<String>,
     /// Known differences between the members' definitions and rows.
     pub consistency: ConsistencyStatus,

@@ -128,6 +128,19 @@ RSpec.describe 'the fault matrix', type: :cluster do
       end
     end
 
+    cell 'undo logs fill the disk of a standby', outcome: :same_writer, cause: /disk is full: .*undo logs/,
+         step: /oldest transaction/, step_on: :standby do |checks|
+      rows(writer, 'CREATE OR REPLACE TABLE ledger.undone (id INT PRIMARY KEY, v BLOB) ' \
+                   "SELECT seq AS id, '' AS v FROM ledger.seq_1_to_100")
+      report = connect(standby).tap { |it| it.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+      100.times do |n|
+        rows(writer, "SET binlog_row_image = MINIMAL; UPDATE ledger.undone SET v = REPEAT('#{n % 10}', 7000)")
+        sleep 0.3
+      end
+      faults.little_space([standby], free_mib: 20, &checks)
+      expect { report.query('SELECT 1') }.to raise_error(Lab::Connection::Lost)
+    end
+
     def disk_full?(member) = log(member).scan(/disk_reserve\.(released|allocated)/).last == ['released']
 
     cell 'the disk of the writer has no inodes', outcome: :failover, cause: /No space left on device/,

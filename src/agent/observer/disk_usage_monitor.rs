@@ -9,8 +9,10 @@ use std::time::{Duration, Instant};
 use host::config::MemberConfig;
 use host::files::disk_usage::{BINLOG_PREFIX, BLOCK_BYTES, GCACHE_PAGE_PREFIX, RESERVE_FILE, readable_entries};
 use host::mariadbd::datadir::DataDir;
+use host::sql;
+use mysql::prelude::Queryable;
 use nix::sys::statvfs::statvfs;
-use protocol::types::disk_usage::DiskUsage;
+use protocol::types::disk_usage::{DiskUsage, OldestTransaction};
 
 /// The directory that `backup-local.yml` sets, relative to the persistent disk.
 const BACKUP_DIR: &str = "backups";
@@ -34,12 +36,27 @@ impl DiskUsageMonitor {
             let data_dir = config.mariadb.data_dir.clone();
             let backup_dir = config.paths.persistent_disk.as_ref().map(|disk| disk.join(BACKUP_DIR));
             let reserve = config.paths.state_dir.join(RESERVE_FILE);
-            let scan = move || measure_disk_usage(&data_dir, backup_dir.as_deref(), &reserve);
+            let (socket, user) = (config.mariadb.socket.clone(), config.mariadb.admin_user.clone());
+            let scan = move || DiskUsage {
+                oldest_transaction: query_oldest_transaction(&socket, &user),
+                ..measure_disk_usage(&data_dir, backup_dir.as_deref(), &reserve)
+            };
             self.scan_thread = std::thread::Builder::new().name("disk-usage".into()).spawn(scan).ok();
             self.last_started_at = Some(Instant::now());
         }
         self.latest
     }
+}
+
+/// Returns `None` if no client has a transaction, or the server does not answer.
+fn query_oldest_transaction(socket: &Path, user: &str) -> Option<OldestTransaction> {
+    let query = "SELECT trx_mysql_thread_id, TIMESTAMPDIFF(SECOND, trx_started, NOW()) \
+        FROM information_schema.INNODB_TRX WHERE trx_mysql_thread_id <> 0 ORDER BY trx_started LIMIT 1";
+    let mut connection = sql::connect(socket, user).ok()?;
+    // A member that has left the cluster rejects the query otherwise. InnoDB reports its times in the system's zone.
+    connection.query_drop("SET SESSION wsrep_on = OFF, time_zone = SYSTEM").ok()?;
+    let (session_id, age_secs) = connection.query_first_opt(query).ok()??.ok()?;
+    Some(OldestTransaction { session_id, age_secs })
 }
 
 fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>, reserve: &Path) -> DiskUsage {
@@ -55,14 +72,15 @@ fn measure_disk_usage(data_dir: &Path, backup_dir: Option<&Path>, reserve: &Path
             name if name.starts_with(BINLOG_PREFIX) => &mut usage.binlog_bytes,
             name if name.starts_with(GCACHE_PAGE_PREFIX) => &mut usage.gcache_page_bytes,
             name if name == "ibtmp1" => &mut usage.temporary_table_bytes,
+            name if name == "ibdata1" || (name.starts_with("undo0") && entry.path().is_file()) => &mut usage.undo_bytes,
             _ => &mut usage.data_bytes,
         };
         *kind += allocated_bytes(&entry);
     }
     let used = statvfs(data_dir).map_or(0, |s| s.blocks().saturating_sub(s.blocks_free()) * s.fragment_size());
     let reserve_bytes = reserve.metadata().map_or(0, |file| file.blocks() * BLOCK_BYTES);
-    let counted =
-        usage.data_bytes + usage.binlog_bytes + usage.gcache_page_bytes + usage.temporary_table_bytes + reserve_bytes;
+    let innodb_bytes = usage.data_bytes + usage.temporary_table_bytes + usage.undo_bytes;
+    let counted = innodb_bytes + usage.binlog_bytes + usage.gcache_page_bytes + reserve_bytes;
     DiskUsage { other_bytes: used.saturating_sub(counted + usage.quarantined_bytes + usage.backup_bytes), ..usage }
 }
 
@@ -95,6 +113,8 @@ mod tests {
         let files = [
             ("data/shop/orders.ibd", 64),
             ("data/ibtmp1", 32),
+            ("data/ibdata1", 8),
+            ("data/undo001", 8),
             ("data/mysql-bin.000001", 128),
             ("data/gcache.page.000000", 192),
             ("data.quarantined-1/mysql-bin.000001", 256),
@@ -109,7 +129,7 @@ mod tests {
         assert_eq!(
             DiskUsage { other_bytes: 0, ..usage }.to_string(),
             "local backups 320 KiB, quarantined data 256 KiB, gcache pages 192 KiB, binary logs 128 KiB, data 64 KiB, \
-             temporary tables 32 KiB"
+             temporary tables 32 KiB, undo logs 16 KiB"
         );
     }
 }

@@ -2,9 +2,10 @@
 
 use std::fmt;
 
+use galera::timestamp::format_duration_ms;
 use protocol::format::format_names;
 use protocol::shell_commands::{BACKUP_COMMAND, SQL_CLIENT_COMMAND, ShellCommand};
-use protocol::types::disk_usage::DiskUsage;
+use protocol::types::disk_usage::{DiskUsage, OldestTransaction};
 use protocol::types::observation::Observation;
 
 /// Lists the largest files that [`DiskUsage::other_bytes`] counts.
@@ -20,12 +21,14 @@ pub enum DiskSpaceRemedy {
     DeleteOtherFiles(Vec<String>),
     AwaitGcachePageRemoval(Vec<String>),
     RestartServer(Vec<String>),
+    /// Frees nothing, but stops the growth of the undo logs.
+    EndTransaction(String, OldestTransaction),
     EnlargeDisks,
 }
 
 impl DiskSpaceRemedy {
     pub(super) fn needs_running_server(&self) -> bool {
-        matches!(self, DiskSpaceRemedy::PurgeBinlogs(_) | DiskSpaceRemedy::AwaitGcachePageRemoval(_))
+        matches!(self, Self::PurgeBinlogs(_) | Self::AwaitGcachePageRemoval(_) | Self::EndTransaction(..))
     }
 
     pub(super) fn shell_commands(&self) -> Vec<ShellCommand> {
@@ -42,6 +45,10 @@ impl DiskSpaceRemedy {
             // The command that deletes the data must not be pasted before its warning is read.
             DiskSpaceRemedy::DeleteQuarantinedData(_) => return runbook("DataQuarantined"),
             DiskSpaceRemedy::AwaitGcachePageRemoval(_) => return Vec::new(),
+            DiskSpaceRemedy::EndTransaction(member, OldestTransaction { session_id, .. }) => {
+                let command_line = format!("{SQL_CLIENT_COMMAND} -e 'SET wsrep_on = OFF; KILL {session_id}'");
+                return vec![ShellCommand { member: Some(member.clone()), command_line }];
+            }
             DiskSpaceRemedy::EnlargeDisks => return runbook("resize-disks"),
         };
         members
@@ -83,12 +90,19 @@ impl fmt::Display for DiskSpaceRemedy {
                  automatically. Restart any other, one at a time",
                 format_names(members)
             ),
+            DiskSpaceRemedy::EndTransaction(member, OldestTransaction { session_id, age_secs }) => write!(
+                f,
+                "on {member}, the undo logs grow until the oldest transaction ends, which session {session_id} began {} \
+                 ago. Ending it rolls it back, and frees no space",
+                format_duration_ms(age_secs.saturating_mul(1000))
+            ),
             DiskSpaceRemedy::EnlargeDisks => f.write_str("if no space can be freed, deploy larger persistent disks"),
         }
     }
 }
 
 /// Returns the ways to get space on the disks of the `full` members, starting with the one that frees the most.
+/// Before them comes a transaction that would use up the space again.
 /// Removing other files costs the database nothing, so it comes first whenever it frees enough.
 pub(super) fn remedies_for(full: &[&Observation]) -> Vec<DiskSpaceRemedy> {
     let remedy = |build: fn(Vec<String>) -> DiskSpaceRemedy, freed_bytes: fn(&Observation, DiskUsage) -> u64| {
@@ -118,7 +132,22 @@ pub(super) fn remedies_for(full: &[&Observation]) -> Vec<DiskSpaceRemedy> {
         let is_harmless_and_enough = matches!(remedy, DiskSpaceRemedy::DeleteOtherFiles(_)) && *bytes >= enough_bytes;
         std::cmp::Reverse((is_harmless_and_enough, *bytes))
     });
-    remedies.into_iter().map(|(_, remedy)| remedy).chain([DiskSpaceRemedy::EnlargeDisks]).collect()
+    let to_stop_growth = full.iter().filter_map(|o| remedy_for_undo_logs(o));
+    to_stop_growth
+        .chain(remedies.into_iter().map(|(_, remedy)| remedy))
+        .chain([DiskSpaceRemedy::EnlargeDisks])
+        .collect()
+}
+
+fn remedy_for_undo_logs(member: &Observation) -> Option<DiskSpaceRemedy> {
+    /// `ibdata1`, and the three undo tablespaces of MariaDB 11.8.
+    const INITIAL_UNDO_BYTES: u64 = 42 << 20;
+    const MIN_AGE_SECS: u64 = 30;
+    let usage = member.monitoring.host.disk_usage?;
+    let have_grown = usage.undo_bytes.saturating_sub(INITIAL_UNDO_BYTES) >= min_useful_bytes(member);
+    let oldest = usage.oldest_transaction?;
+    (have_grown && oldest.age_secs >= MIN_AGE_SECS)
+        .then(|| DiskSpaceRemedy::EndTransaction(member.member.name.clone(), oldest))
 }
 
 /// Returns the least space worth freeing: 1 % of the disk, which a member needs on top of its reserve to count as

@@ -17,12 +17,23 @@ pub struct DiskUsage {
     pub gcache_page_bytes: u64,
     /// `ibtmp1`, which keeps the space of dropped temporary tables until the server restarts.
     pub temporary_table_bytes: u64,
+    /// `ibdata1` and the undo tablespaces. They grow while an old transaction is open, and never shrink.
+    pub undo_bytes: u64,
+    pub oldest_transaction: Option<OldestTransaction>,
     /// Quarantined and abandoned data directories.
     pub quarantined_bytes: u64,
     /// Backups in the directory that `backup-local.yml` sets.
     pub backup_bytes: u64,
     /// Whatever else is on the disk, apart from the reserve.
     pub other_bytes: u64,
+}
+
+/// The transaction that has been open for the longest, and so keeps InnoDB from purging its undo logs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OldestTransaction {
+    pub session_id: u64,
+    pub age_secs: u64,
 }
 
 impl DiskUsage {
@@ -41,6 +52,7 @@ impl fmt::Display for DiskUsage {
             ("binary logs", self.binlog_bytes),
             ("gcache pages", self.gcache_page_bytes),
             ("temporary tables", self.temporary_table_bytes),
+            ("undo logs", self.undo_bytes),
             ("quarantined data", self.quarantined_bytes),
             ("local backups", self.backup_bytes),
             ("other files", self.other_bytes),

@@ -2,7 +2,7 @@
 
 use protocol::operator_instruction::OperatorInstruction;
 use protocol::rules::restore::InterruptedRestore;
-use protocol::types::disk_usage::DiskUsage;
+use protocol::types::disk_usage::{DiskUsage, OldestTransaction};
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
@@ -131,7 +131,12 @@ fn full_disk_advice_fits_the_files_that_use_the_space() {
     let binlogs = DiskUsage { binlog_bytes: 1 << 30, ..data };
     let leftovers = DiskUsage { quarantined_bytes: 1 << 30, backup_bytes: 1 << 30, gcache_page_bytes: 1 << 30, ..data };
     let third = || member_names(&[2]);
+    let [report, update] = [3600, 1].map(|age_secs| OldestTransaction { session_id: 7, age_secs });
+    let undo = |undo_bytes, oldest| full(2, DiskUsage { undo_bytes, oldest_transaction: Some(oldest), ..data });
     let rows = [
+        ([serves(0), serves(1), undo(9 << 30, report)], vec![EndTransaction("mysql/2".into(), report), EnlargeDisks]),
+        ([serves(0), serves(1), undo(9 << 30, update)], vec![EnlargeDisks]),
+        ([serves(0), serves(1), undo(12 << 20, report)], vec![EnlargeDisks]),
         ([0, 1, 2].map(|n| full(n, binlogs)), vec![PurgeBinlogs(member_names(&[0, 1, 2])), EnlargeDisks]),
         ([0, 1, 2].map(|n| full(n, data)), vec![EnlargeDisks]),
         (

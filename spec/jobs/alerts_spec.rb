@@ -191,6 +191,7 @@ RSpec.describe 'Alert rules' do
     ],
     'backups on local disks' => [[warning['BackupRepositoryFault']],
                                  ['GaleraClusterAtRisk code=BackupRepositoryFault']],
+    'quarantined data' => [[warning['DataQuarantined']], ['GaleraClusterAtRisk code=DataQuarantined']],
     'a lasting warning' => [[warning['UnsafeSetting']], ['GaleraClusterAtRisk code=UnsafeSetting']]
   }
 

@@ -208,7 +208,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: Cluster {{ $labels.deployment }}/{{ $labels.cluster }} is degraded
-      description: No other alert covers the cause, such as a missing table or a long SST. Run `galera-ctl status` for the reason.
+      description: No other alert covers the cause, such as a missing or corrupt table, or a long SST. Run `galera-ctl status` for the reason.
       runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/member-down.md#degraded"
 
   - alert: GaleraSupervisorDown
@@ -336,7 +336,7 @@ groups:
   - alert: GaleraClusterAtRisk
     expr: |
       group by (deployment, cluster, code) (
-        last_over_time(mariadb_galera_warning{code=~"BackupRepositoryFault|ClockSkew|IstWindowShort|MaintenanceExpired|MemoryLow|NetworkFault|UnexpectedMember|UnsafeSetting|UnsafeTables|WeakTopology"}[15m])
+        last_over_time(mariadb_galera_warning{code=~"BackupRepositoryFault|ClockSkew|DataQuarantined|IstWindowShort|MaintenanceExpired|MemoryLow|NetworkFault|UnexpectedMember|UnsafeSetting|UnsafeTables|WeakTopology"}[15m])
       )
     for: 60m
     labels: {severity: warning}

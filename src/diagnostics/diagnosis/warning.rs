@@ -523,6 +523,14 @@ fn write_quarantine_warning(
     let cause = ddl_error.map_or("the cluster may lack some of its commits".into(), |error| {
         format!("DDL that may have taken effect on the other members failed on it with {}", describe_ddl_error(error))
     });
+    if abandoned.is_empty() && ddl_error.is_some() && quarantined.iter().all(|path| path.contains(DDL_ERROR_INFIX)) {
+        return write!(
+            f,
+            "{member} has quarantined data ({cause}: {}). The cluster has all its commits. Delete it once the member is \
+             Synced, or it blocks the next automatic rejoin: see `galera-ctl runbook DataQuarantined`",
+            quarantined.join(" ")
+        );
+    }
     let reasons = [describe(abandoned, "abandoned by an operator"), describe(quarantined, &cause)];
     write!(
         f,

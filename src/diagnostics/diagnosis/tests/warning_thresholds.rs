@@ -134,3 +134,20 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
         );
     });
 }
+
+#[test]
+fn only_data_quarantined_for_failed_ddl_can_simply_be_deleted() {
+    let (after_ddl, unproven) = ("data.quarantined-1-ddl-error-1846", "data.quarantined-2");
+    let rows: [(&[&str], &[&str], _); 4] = [
+        (&[], &[after_ddl], true),
+        (&[], &[unproven], false),
+        (&[], &[after_ddl, unproven], false),
+        (&["data.abandoned-3"], &[after_ddl], false),
+    ];
+    check_all_rows(rows, |(abandoned, quarantined, is_expendable)| {
+        let [abandoned, quarantined] = [abandoned, quarantined].map(|it| it.iter().map(|&path| path.into()).collect());
+        let text = ClusterWarning::DataQuarantined { member: "mysql/0".into(), abandoned, quarantined }.to_string();
+        let advice = ["The cluster has all its commits", "no other member has"].map(|part| text.contains(part));
+        assert_eq!(advice, [is_expendable, !is_expendable], "{text}");
+    });
+}

@@ -151,8 +151,8 @@ fn format_date_and_time(rfc3339: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use diagnostics::diagnosis::diagnose;
-    use diagnostics::status_page::overview::NextStep;
+    use diagnostics::diagnosis::{WarningCode, diagnose};
+    use diagnostics::status_page::overview::{NextStep, WarningRow};
     use protocol::fixtures::*;
     use protocol::types::journal_stats::ParsedJournalLine;
     use protocol::types::observation::PollResult;
@@ -220,6 +220,17 @@ mod tests {
         ] {
             assert!(html.contains(expected), "{expected} is missing from {html}");
         }
+    }
+
+    #[test]
+    fn banner_counts_the_warnings() {
+        let warning = WarningRow { code: WarningCode::BackupFailing, message: String::new() };
+        let banner = |count| {
+            let html = render_outage(|dashboard| dashboard.overview.warnings = vec![warning.clone(); count]);
+            html.split_once("id=\"verdict\"").unwrap().1.split_once("</section>").unwrap().0.to_owned()
+        };
+        assert!(banner(3).contains(">3 warnings<") && banner(1).contains(">1 warning<"));
+        assert!(!banner(0).contains("#warnings"));
     }
 
     #[test]

@@ -46,8 +46,10 @@ fn explain_missing_status(peers: &[PeerStatus]) -> &'static str {
         .any(|observation| observation.monitoring.host.is_backup_job_stopped())
     {
         "unknown: the backup job is stopped"
+    } else if peers.iter().all(|peer| peer.observation().is_none()) {
+        "unknown: no member is reachable"
     } else if peers.iter().any(|peer| peer.observation().is_none()) {
-        "no reachable member reports a backup"
+        "not configured (no reachable member runs the backup job)"
     } else {
         "not configured (no member runs the backup job)"
     }

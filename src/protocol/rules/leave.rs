@@ -124,9 +124,9 @@ impl fmt::Display for LeaveAllowed {
             LeaveAllowed::SoleMember => {
                 f.write_str("no other member remains: the database is unavailable until this member has restarted")
             }
-            LeaveAllowed::LastMember => {
-                f.write_str("all others have left gracefully: the whole cluster is being stopped")
-            }
+            LeaveAllowed::LastMember => f.write_str(
+                "all others have left gracefully: the database is unavailable until the cluster has restarted",
+            ),
         }
     }
 }
@@ -1136,7 +1136,7 @@ mod tests {
         let rows = [
             (after_departures(&[0], [true, true]), RESTART, "yes: no other member remains"),
             (after_departures(&[0], [true, true]).with_wsrep(add_arbitrator), UPDATE, "before the arbitrator"),
-            (after_departures(&[0], [false, false]), UPDATE, "the whole cluster is being stopped"),
+            (after_departures(&[0], [false, false]), UPDATE, "all others have left gracefully"),
             (after_departures(&[0], [false, false]), RESTART, "wait for the stopped members (mysql/1, mysql/2)"),
             (after_departures(&[0], [true, false]), RESTART, "wait for the stopped members (mysql/2)"),
             (

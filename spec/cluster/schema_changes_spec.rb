@@ -47,15 +47,16 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     rows(0, guide('Add a column with generated values').join)
 
     { 'MyISAM' => 'a', 'Aria' => 'b', 'MEMORY' => 'c' }.each do |engine, suffix|
-      rows(0, "CREATE TABLE shop.visits (id INT PRIMARY KEY) ENGINE=#{engine}; INSERT INTO shop.visits VALUES (1), (2)")
+      rows(0, "CREATE TABLE shop.visits (id INT PRIMARY KEY, page INT INVISIBLE) ENGINE=#{engine}; " \
+              'INSERT INTO shop.visits (id, page) VALUES (1, 5), (2, 5)')
       rows(0, "#{guide('Convert a table to InnoDB').join} RENAME TABLE shop.visits TO shop.visits_#{suffix}")
     end
 
     rows(0, 'CREATE DATABASE scratch')
-    %w[orders order_items].each do |table|
-      rows(0,
-           "CREATE TABLE shop.#{table} (id INT PRIMARY KEY); CREATE TABLE scratch.#{table} LIKE shop.#{table}; " \
-           "INSERT INTO scratch.#{table} VALUES (1)")
+    { 'orders' => 'item', 'order_items' => 'order_id' }.each do |table, column|
+      rows(0, "CREATE TABLE shop.#{table} (id INT PRIMARY KEY, #{column} INT INVISIBLE, twice INT AS (2 * id)); " \
+              "CREATE TABLE scratch.#{table} LIKE shop.#{table}; " \
+              "INSERT INTO scratch.#{table} (id, #{column}) VALUES (1, 5)")
     end
     rows(0, guide('Undo a mistaken DELETE', page: 'how-to/back-up/one-table.md').join)
 
@@ -69,13 +70,15 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     rows(2,
          'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.orders; SET wsrep_on = OFF; UPDATE shop.orders SET id = 7; ' \
          'ALTER TABLE shop.orders ADD shifted INT FIRST')
-    rows(0, 'CREATE TABLE shop.orders_new (id INT PRIMARY KEY)')
+    rows(0, 'CREATE TABLE shop.orders_new (id INT PRIMARY KEY, item INT INVISIBLE, twice INT AS (2 * id))')
     rows(0, guide('Rebuild one table', page: 'how-to/operate/repair-a-member.md').join)
 
     expect_identical_members
     counts = %w[keyed_log log visits_a visits_b visits_c orders].map { |table| "(SELECT COUNT(*) FROM shop.#{table})" }
     expect(rows(2, "SELECT #{counts.join(', ')}, (SELECT COUNT(DISTINCT token) FROM shop.customers)"))
       .to eq([%w[2 2 2 2 2 1 2]])
+    expect(rows(2, 'SELECT item, order_id, page FROM shop.orders, shop.order_items, shop.visits_a'))
+      .to all(eq(%w[5 5 5]))
   end
 
   it "keeps the members identical with the user guide's import" do

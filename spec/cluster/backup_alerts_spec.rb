@@ -77,7 +77,7 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
         .to match(/warn.*backup\.window_broken/i).and match(/warn.*backup\.window_starts_after_gap/i)
 
       key_hint =
-        /key may have changed.*may be EMPTY\. Do not delete.*--no-authentication.*Restore without CredHub.*is ignored/
+        /key may have changed.*may be EMPTY\. Do not delete.*--no-authentication.*runbook disaster-recovery.*is ignored/
       File.write(unsigned = File.join(File.dirname(lost), 'unsigned.binlog.zst'), '')
       expect(error_text(backup(0, 'list'))).to match(key_hint)
       wait('status to suggest a changed key', 60) { ctl(0, 'status').text.match?(key_hint) }

@@ -39,10 +39,11 @@ RSpec.describe 'templates/', type: :rendering do
     .each do |page|
     GuidePage.new(page).blocks.select { |block| block.code.start_with?('- type:') }.each do |block|
       it "accepts the ops file under \"#{block.heading}\" in #{page}" do
-        # The operator sets this variable by hand.
+        # The operator fills in these values.
         File.write(file = File.join(@directory, 'guide.yml'),
-                   block.code.sub('((galera_agent_previous_password))', 'previous'))
-        groups = Lab::Manifest.new(deployment, ops: [*ops.values_at('backup', 'backup-local'), file],
+                   block.code.sub('((galera_agent_previous_password))', 'previous').sub('OLD_KEY', 'k' * 32))
+        names = ['backup', 'backup-local', *block.intro[/single-node(?=\.yml)/]]
+        groups = Lab::Manifest.new(deployment, ops: [*ops.values_at(*names), file],
                                    variables_file: File.join(@directory, 'variables.yml')).groups
         groups.flat_map { |group| group['jobs'] }.each do |job|
           declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys

@@ -78,13 +78,17 @@ class GuideReader
       on_vm("#{@sql_client} --table", stdin: block.code)
     when 'yaml'
       name = block.intro[/Save .* as `(\S+)`:\s*\z/, 1] or raise "no file name for:\n#{block.code}"
-      File.write(local(name), block.code)
+      File.write(local(name), fill_in(block.code))
     else raise "cannot run a block of #{block.language}"
     end
   end
 
+  def fill_in(code)
+    @placeholders.reduce(code) { |text, (placeholder, value)| text.gsub(placeholder) { value.call(@outputs) } }
+  end
+
   def run_line(line)
-    line = @placeholders.reduce(line) { |text, (placeholder, value)| text.gsub(placeholder) { value.call(@outputs) } }
+    line = fill_in(line)
     case [@sessions.last, line]
     in [nil, _] then return on_workstation(line).to_s
     in [_, 'exit'] then @sessions.pop

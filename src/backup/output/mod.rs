@@ -73,7 +73,7 @@ pub(crate) fn format_authentication_warning(problem: &str) -> String {
     format!(
         "the authentication key may have changed, and if all disks were lost, this cluster may be EMPTY. Do not delete \
          the ignored files: they may be the only real backups. Read them with `--authentication-key FILE` or \
-         `--no-authentication`; see \"Restore without CredHub\" in `galera-ctl runbook disaster-recovery`. \
+         `--no-authentication`; see `galera-ctl runbook disaster-recovery`. \
          {problem}"
     )
 }

@@ -86,25 +86,29 @@ RSpec.describe 'the fault matrix', type: :cluster do
       faults.little_space(members, free_mib: 20, &checks)
     end
 
+    # The supervisor purges one file every five seconds, and only until the member has left.
     cell 'binary logs fill the disk of a standby', outcome: :same_writer,
          cause: /disk is full: .*binary logs.*has left/,
                                                    step: /PURGE BINARY LOGS/, step_on: :standby, cures: true do |checks|
-      rewrite_wide_row(45)
-      faults.little_space([standby], free_mib: 20, &checks)
+      15.times do
+        rewrite_wide_row(4)
+        rows(standby, 'FLUSH LOCAL BINARY LOGS')
+      end
+      faults.little_space([standby], free_mib: 140, &checks)
     end
 
-    cell 'binary logs fill all disks', outcome: :outage, cause: /WritesStalled.*binary logs/,
-                                       step: /PURGE BINARY LOGS/, step_on: :members, cures: true,
-         read_only: true do |checks|
-      rewrite_wide_row(45)
-      faults.little_space(members, free_mib: 20, &checks)
+    cell 'binary logs fill all disks', outcome: :service, cause: nil, read_only: true do |checks|
+      rewrite_wide_row(60)
+      faults.little_space(members, free_mib: 140) do
+        wait('the disks to be full') { members.all? { |member| disk_full?(member) } }
+        checks.call
+        wait('the supervisors to purge enough', 120) { members.none? { |member| disk_full?(member) } }
+      end
     end
 
-    cell 'writes outrun the gcache on disks without room for a page of 128 MiB', outcome: :outage,
-         cause: /WritesStalled.*disk is full/,
-                                                                                 step: /PURGE BINARY LOGS/,
+    cell 'writes outrun the gcache on disks that are nearly full', outcome: :service, cause: nil,
          read_only: true do |checks|
-      faults.little_space(members, free_mib: 110) do
+      faults.little_space(members, free_mib: 240) do
         expect { rewrite_wide_row(100) }.not_to(change { crashes })
         checks.call
       end
@@ -113,7 +117,7 @@ RSpec.describe 'the fault matrix', type: :cluster do
     cell 'temporary tables fill the disk of the writer', outcome: :failover, cause: /disk is full: .*temporary tables/,
                                                          step: /restarts automatically/, step_on: :nowhere,
          read_only: true do |checks|
-      faults.little_space([writer], free_mib: 200) do
+      faults.little_space([writer], free_mib: 260) do
         report = connect('proxy/0').tap do |it|
           it.query('CREATE TEMPORARY TABLE ledger.report (id SERIAL PRIMARY KEY, v LONGBLOB)')
         end

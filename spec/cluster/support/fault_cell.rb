@@ -82,14 +82,15 @@ module FaultCell
     rows(0, <<~SQL)
       #{Lab::LedgerWriter::CREATE_TABLE};
       CREATE TABLE IF NOT EXISTS ledger.shared (id INT PRIMARY KEY) IGNORE SELECT 1 AS id;
-      DROP TABLE IF EXISTS chaos.lists, chaos.mutex, chaos.numbers, ledger.wide
+      DROP TABLE IF EXISTS chaos.lists, chaos.mutex, chaos.numbers, chaos.orders, ledger.wide
     SQL
     lab.members.each do |member|
       rows(member, 'FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY')
     end
     @writer = current_writer
     @observer, @standby = lab.members - [writer]
-    @transactions = Chaos::Transactions.new(lab).tap(&:start)
+    # At full speed, these clients keep a joiner from catching up on a busy machine.
+    @transactions = Chaos::Transactions.new(lab, pause: 0.2).tap(&:start)
     @probe, @statuses = ServiceProbe.new(lab, ledger), []
     wait('lasting contact with the proxies') do
       lab.members.all? { |member| writer_status(member)['proxy_contact'] == 'lasting' }

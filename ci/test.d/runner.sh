@@ -122,6 +122,7 @@ select_checks() {
 # Runs a check in a new process. Its output is printed when it ends, so that checks do not interleave.
 start_check() {
   local name=$1
+  echo "== $name has started"
   (
     started=$SECONDS
     # Not `if eval`, which would disable `set -e` inside a shell function.
@@ -130,7 +131,7 @@ start_check() {
     echo $? >"$results/$name.status"
     cat "$results/$name.out"
     echo "$((SECONDS - started)) s $name" >>"$scratch/durations"
-    echo "== $name took $((SECONDS - started)) s, and ended after $((SECONDS / 60)) min"
+    echo "== [$(wc -l <"$scratch/durations")/${#checks[@]}] $name took $((SECONDS - started)) s, and ended after $((SECONDS / 60)) min"
   ) &
   labs_by_pid[$!]=${lab_counts[$name]}
 }

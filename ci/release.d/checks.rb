@@ -9,10 +9,18 @@ module Release
   tests = { 'unit tests' => /^test result: \w+\. (\d+) passed/ }
   schedules = { 'schedules' => /^seed \d+: ok/ }
 
+  # Inputs. A change to this file counts only for the checks whose command it changes.
+  scripts = %r{\A(ci/(?!release\.d/(checks|qualif))|\.rspec)}
+  sources = [scripts, %r{\A(Cargo\.|src/|config/|packages/)}]
+  in_labs = [*sources, %r{\A(jobs|templates)/}, %r{\Aspec/(?!jobs/.*_spec\.rb|packages/|cluster/\w+_spec\.rb)}]
+  with_specs = [*in_labs, %r{\Aspec/cluster/}]
+  everything = [/./]
+
   rust = 'rustc --version | cut -d " " -f 1,2'
   debian = <<~'SHELL'
-    version() { dpkg-query -W -f '${Version}' "$1" | sed -E 's/^[0-9]+://; s/[-+].*//'; }
-    echo "Debian's MariaDB $(version mariadb-server) and Galera $(version galera-4)"
+    version() { dpkg-query -W -f '${Version}\n' "$1" | sed -E 's/^[0-9]+://; s/[-+].*//' | grep .; }
+    mariadb=$(version mariadb-server); galera=$(version galera-4)
+    echo "Debian's MariaDB $mariadb and Galera $galera"
   SHELL
   pins = YAML.load_file(File.expand_path('../../config/upstream.yml', __dir__))
   pinned = ->(prefix) { pins.find { |path, _| path.start_with?(prefix) }.last.fetch('version') }
@@ -21,9 +29,13 @@ module Release
   end
 
   # Unless told otherwise, a lab also uses the packages that an earlier check has compiled.
-  on_debian = lambda do |name, command, counts = examples, labs: nil|
-    Check.new(name: name, command: "export LAB_COMPILED=; #{command}", counts: counts, versions: debian, labs: labs)
+  on_debian = lambda do |name, command, counts = examples, labs: nil, inputs: with_specs|
+    Check.new(name: name, command: "export LAB_COMPILED=; #{command}", inputs: inputs, counts: counts,
+              versions: debian, labs: labs)
   end
+  with_galera = 'ci/setup packages; ci/release blobs galera-4; ci/release compile galera-4; ' \
+                'export LAB_COMPILED=galera-4'
+  galera_versions = "#{debian.chomp} | sed 's/and Galera.*/and compiled Galera #{pinned.call('galera-4/galera')}/'"
   with_build = 'source ci/setup.d/build.sh; set_up_and_build test; export LAB_TIMEOUT_FACTOR=3'
   # Fixed seeds make the row repeatable, and these draw every kind of fault. Use ci/chaos to try new ones.
   CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 6..20, 'stale-node' => 1..15,
@@ -32,55 +44,70 @@ module Release
   chaos = chaos_parts.each_with_index.map do |(kind, seeds), index|
     command = "ci/chaos #{seeds.size} --seed #{seeds.first} --lab chaos#{index} --within 180"
     command += " --#{kind}" if kind != 'operations'
-    on_debian.call("chaos-#{kind}/#{seeds.first}", "#{with_build}; #{command}", schedules, labs: 1)
+    Check.new(name: "chaos-#{kind}/#{seeds.first}", command: "#{with_galera}; #{with_build}; #{command}",
+              inputs: in_labs, counts: schedules, versions: galera_versions, labs: 1)
   end
   spec_files = Dir.glob('*_spec.rb', base: File.expand_path('../../spec/cluster', __dir__))
   extended_clusters = spec_files.map do |file|
     name = file.delete_suffix('_spec.rb')
     labs = %w[lab second_site].include?(name) ? 2 : 1
-    on_debian.call("extended/#{name}", "ci/test --extended cluster-#{name}", labs: labs)
+    on_debian.call("extended/#{name}", "ci/test --extended cluster-#{name}",
+                   labs: labs, inputs: [*in_labs, %r{\Aspec/cluster/#{file}}])
   end
   packages = 'galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat'
+  with_packages = "ci/setup packages; ci/release blobs; ci/release compile #{packages}"
+  # Until a release is tagged, this is a commit whose programs really differ, from after the last change of formats.
+  update_from = nil
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
 
   CHECKS = [
-    on_debian.call('demo', 'ci/demo', { 'outages' => /== Outage \d/ }),
-    on_debian.call('gate', 'ci/test', tests.merge(examples)),
+    on_debian.call('demo', 'ci/demo', { 'outages' => /== Outage \d/ }, inputs: in_labs),
+    on_debian.call('gate/without-labs', 'ci/test --no-clusters', tests.merge(examples), inputs: everything),
+    on_debian.call('gate/clusters', 'ci/test --clusters'),
     # The package specs skip an example without the blobs.
     on_debian.call('extended/without-labs', 'ci/release blobs; ci/test --extended rust jobs packages',
-                   tests.merge(examples)),
+                   tests.merge(examples), inputs: everything),
     *extended_clusters,
     on_debian.call('restores', "#{with_build}; ci/test restores", labs: 1),
     on_debian.call('random-restores', "#{with_build}; LAB=random ci/test random-restores --seed 1",
-                   { 'targets' => / s  ok / }, labs: 1),
+                   { 'targets' => / s  ok / }, labs: 1, inputs: in_labs),
     on_debian.call('drivers', "#{with_build}; ci/test drivers", labs: 1),
     on_debian.call('applications', "#{with_build}; ci/test applications", labs: 1),
     *chaos,
     on_debian.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
-                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }),
+                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }, inputs: in_labs),
     on_debian.call('integrations', 'ci/test integrations').tap do |check|
       check.needs = { 'micromamba' => 'command -v micromamba' }
       check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
     end,
-    on_debian.call('update', 'ci/test update').tap do |check|
-      check.versions = %(#{debian.chomp} | sed "s/$/, from $(cat target/update/from)/")
+    on_debian.call('update', "ci/test update #{update_from}").tap do |check|
+      check.needs = { 'a release tag or an earlier commit' => "git describe --tags --match 'v[0-9]*' HEAD^" }
+      check.needs = nil if update_from
     end,
-    Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
+    Check.new(name: 'model', command: 'ci/test model 300', inputs: sources, counts: model_counts, versions: rust),
     Check.new(name: 'mutants', command: 'ci/test mutants', counts: { 'mutants' => /^(\d+) mutants: / }, versions: rust,
-              needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),
+              inputs: sources, needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),
     Check.new(name: 'fuzz', command: 'ci/test fuzz 2', counts: { 'executions' => / (\d+) executions/ },
-              versions: rust.sub('rustc', 'rustc +nightly'),
+              inputs: sources, versions: rust.sub('rustc', 'rustc +nightly'),
               needs: { 'cargo-fuzz' => 'command -v cargo-fuzz', 'nightly Rust' => 'cargo +nightly --version' }),
-    Check.new(name: 'compile', command: "ci/setup packages; ci/release blobs; ci/release compile #{packages}",
+    Check.new(name: 'compile', command: with_packages, inputs: sources,
               versions:
                 "#{compiled.call('10.11')} | tr '\\n' ';'; echo ' MariaDB #{pinned.call('mariadb/mariadb-11.8.')}'"),
-    Check.new(name: 'packages', command: 'ci/test packages', counts: examples, versions: compiled.call('10.11')),
-    *%w[10.11 11.8].map do |series|
-      Check.new(name: "compiled-#{series}", counts: examples, versions: compiled.call(series),
-                command: "LAB_SERIES=#{series} LAB_COMPILED=1 ci/test --clusters")
+    Check.new(name: 'packages', command: 'ci/test packages', inputs: [*with_specs, %r{\Aspec/packages/}],
+              counts: examples, versions: compiled.call('10.11')),
+    *%w[10.11 11.8].flat_map do |series|
+      parts = { 'gate' => 'ci/test --clusters',
+                'patches' => 'ci/test --only differences parallel_appliers compiled_packages' }
+      # The differences are the replay's reduced cases.
+      parts['replay'] = 'ci/test replay' if series == '10.11'
+      parts.map do |part, command|
+        Check.new(name: "compiled-#{series}/#{part}", inputs: with_specs, counts: examples,
+                  command: "#{with_packages}; LAB_SERIES=#{series} LAB_COMPILED=1 #{command}",
+                  versions: compiled.call(series))
+      end
     end,
     Check.new(name: 'tarball', command: 'ci/release target/qualify/mariadb-galera.tgz',
-              versions: 'bosh --version | head -n 1',
+              inputs: [*sources, %r{\A(jobs/|LICENSE)}], versions: 'bosh --version | sed -n 1p',
               needs: { 'the BOSH CLI' => 'command -v bosh' })
   ].freeze
 end

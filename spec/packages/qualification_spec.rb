@@ -15,12 +15,12 @@ RSpec.describe Release::Qualification do
   end
 
   def shell(script) = system('sh', '-ec', script, chdir: @root, exception: true)
-  def commit = shell('git -c user.name=a -c user.email=a@example.com commit --quiet --allow-empty -m change')
+  def commit = shell('git add .; git -c user.name=a -c user.email=a@example.com commit --quiet -m change')
   def runs = File.readlines("#{@root}/target/runs", chomp: true)
 
   def check(name, command = 'echo 2 examples', **options)
     Release::Check.new(name: name, command: "echo #{name} >>target/runs; #{command}",
-                       counts: { 'examples' => /(\d+) examples/ }, **options)
+                       inputs: [/./], counts: { 'examples' => /(\d+) examples/ }, **options)
   end
 
   def qualify(checks, *names, **options)
@@ -34,12 +34,12 @@ RSpec.describe Release::Qualification do
               check('bad', 'echo 1 examples; false'), check('empty', 'true'),
               check('partial', 'echo 4 examples, 1 pending'), check('absent', needs: { 'bosh' => 'false' })]
     qualification = qualify(checks)
-    expect(qualification.table.lines(chomp: true).drop(2).map { |line| line.sub(/\h{8}/, 'COMMIT') }).to eq(
-      ['| good | COMMIT | 5 examples | passed | 10.11 |',
-       '| bad | COMMIT | 1 examples | failed |  |',
-       '| empty | COMMIT |  | failed: it tested nothing |  |',
-       '| partial | COMMIT | 4 examples | not run: in part (1 pending) |  |',
-       '| absent | COMMIT |  | not run: needs bosh |  |']
+    expect(qualification.table.lines(chomp: true).drop(2).map { |line| line.sub(/\d{4}-\d\d-\d\d/, 'DAY') }).to eq(
+      ['| good | DAY | 5 examples | passed | 10.11 |',
+       '| bad | DAY | 1 examples | failed |  |',
+       '| empty | DAY |  | failed: it tested nothing |  |',
+       '| partial | DAY | 4 examples | not run: in part (1 pending) |  |',
+       '| absent | DAY |  | not run: needs bosh |  |']
     )
     exit_codes = [checks, checks.values_at(0, 4), checks.take(1)].map { |it| described_class.new(@root, it).exit_code }
     expect(exit_codes).to eq([1, 3, 0])
@@ -62,7 +62,7 @@ RSpec.describe Release::Qualification do
     expect(qualify(checks, 'row/first')).to have_attributes(exit_code: 3, table: /not run: 1 of 2 parts/)
     expect(qualify(checks)).to have_attributes(exit_code: 1, table: %r{failed: row/second})
     shell('touch target/fixed')
-    expect(qualify(checks)).to have_attributes(exit_code: 0, table: /^\| row \| \h{8} \| 3 examples \| passed/)
+    expect(qualify(checks)).to have_attributes(exit_code: 0, table: /^\| row \| [\d-]+ \| 3 examples \| passed/)
     expect(runs).to eq(%w[row/first row/second row/second])
   end
 
@@ -72,13 +72,44 @@ RSpec.describe Release::Qualification do
     expect(runs.drop(3)).to eq(%w[ended ended ended alone])
   end
 
-  it 'uses the results of another commit only on request, and says so' do
-    checks = [check('first'), check('second')]
+  it 'repeats only the checks whose inputs or versions have changed' do
+    checks = [check('code', inputs: [/\Acode/]), check('text', inputs: [/\Atext/]), check('all'),
+              check('tool', inputs: [], versions: 'cat target/version')]
+    shell('mkdir target; echo 1 >target/version')
     qualify(checks)
     commit
-    expect(qualify(checks, 'second', mix_commits: true)).to have_attributes(exit_code: 0, table: /different commits/)
-    expect(described_class.new(@root, checks)).to have_attributes(exit_code: 3, table: /first .* not run/)
-    expect([qualify(checks).exit_code, runs]).to eq([0, %w[first second second first]])
+    expect(described_class.new(@root, checks).exit_code).to eq(0)
+    shell('touch text; echo 2 >target/version')
+    commit
+    expect(described_class.new(@root, checks))
+      .to have_attributes(exit_code: 3, table: /code .* passed.*\n.*text .* out of date/)
+    expect([qualify(checks).exit_code, runs.drop(4)]).to eq([0, %w[text all tool]])
+  end
+
+  it 'keeps the committed results on another machine, also if that lacks a tool' do
+    checks = [check('tool', versions: 'cat target/version', needs: { 'tool' => 'test -e target/version' })]
+    shell('mkdir target; echo 1 >target/version')
+    qualify(checks)
+    commit
+    shell('rm -r target')
+    expect(described_class.new(@root, checks).tap { |it| it.run(['tool']) }.exit_code).to eq(0)
+    expect(File.read("#{@root}/#{described_class::TABLE}")).to match(/tool .* passed \| 1 /)
+  end
+
+  it 'lets the results be committed while a check runs, but not its inputs' do
+    git = 'git add .; git -c user.name=a -c user.email=a@example.com commit --quiet -m change; echo 1 examples'
+    expect(qualify([check('first'), check('second', git)]).exit_code).to eq(0)
+    expect { described_class.new(@root, [check('third', "touch code; #{git}")]).run }
+      .to raise_error(described_class::Refused, /inputs of third changed/).and output.to_stderr
+  end
+
+  it 'runs no cluster again for a document outside the guide' do
+    affected = ->(path) { Release::CHECKS.select { |check| check.inputs.any? { |it| it.match?(path) } }.map(&:name) }
+    expect(%w[README.md docs/development/testing.md].map(&affected))
+      .to all(eq(%w[gate/without-labs extended/without-labs]))
+    expect(affected.call('src/protocol/timers.rs')).to eq(Release::CHECKS.map(&:name))
+    expect(affected.call('spec/cluster/proxy_spec.rb').grep(/extended|chaos/))
+      .to eq(%w[extended/without-labs extended/proxy])
   end
 
   it 'refuses a checkout with changes, also if a check makes them' do
@@ -88,10 +119,11 @@ RSpec.describe Release::Qualification do
     expect(qualification.table).to include('not run')
   end
 
-  it 'compiles every package, and runs 100 chaos schedules' do
+  it 'compiles every package, and runs 130 chaos schedules on the compiled Galera' do
     commands = Release::CHECKS.map(&:command).join("\n")
-    expect(commands[%r{ci/release compile (.*)}, 1].split)
+    expect(commands[%r{ci/release blobs; ci/release compile ([^;\n]*)}, 1].split)
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
-    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(100)
+    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(130)
+    expect(commands.lines.grep(%r{ci/chaos })).to all(include('LAB_COMPILED=galera-4'))
   end
 end

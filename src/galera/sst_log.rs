@@ -44,7 +44,8 @@ pub fn last_sst_failure(error_log: &str, read_tool_log: impl FnOnce(&str) -> Str
     let (mut running, mut failure) = (None, None);
     let mut has_connect_timed_out = false;
     for line in error_log.lines() {
-        has_connect_timed_out |= line.contains(" E connect(") && line.ends_with("Connection timed out");
+        // socat 1.7 logs this as an error, and 1.8 as a warning.
+        has_connect_timed_out |= line.contains(" connect(") && line.ends_with("Connection timed out");
         let Some(message) = line.strip_prefix("WSREP_SST: ") else { continue };
         if message.contains(" started on ") {
             // A joiner that learns of its donor's failure aborts, which can kill the script before it logs anything.
@@ -117,7 +118,9 @@ mod tests {
                    WSREP_SST: [ERROR] Error while sending data to joiner node: exit codes: 0 1";
         let refused = last_sst_failure(&log.replace("timed out", "refused"), |_| String::new());
         assert_eq!(refused.unwrap().error, None);
-        assert!(last_sst_failure(log, |_| String::new()).unwrap().error.unwrap().contains("port 4444"));
+        for log in [log, &log.replace(" E ", " W ")] {
+            assert!(last_sst_failure(log, |_| String::new()).unwrap().error.unwrap().contains("port 4444"));
+        }
     }
 
     proptest! {

@@ -71,7 +71,8 @@ module Replay
     # Keeps the server from opening any file while the block runs.
     def without_file_descriptors
       limit = File.read("/proc/#{@pid}/limits")[/^Max open files\s+(\d+)/, 1]
-      Lab.run!('prlimit', "--pid=#{@pid}", '--nofile=0:')
+      # The standard streams use these up. With a limit of 0, `poll` would fail and end the sessions.
+      Lab.run!('prlimit', "--pid=#{@pid}", '--nofile=3:')
       yield
     ensure
       Lab.run!('prlimit', "--pid=#{@pid}", "--nofile=#{limit}:")

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'English'
 require_relative '../../ci/lab.d/resource_faults'
 require_relative '../../ci/lab.d/stalls'
 require_relative 'support/client_load'
@@ -18,6 +19,8 @@ RSpec.describe 'the single writer', type: :cluster do
     rows(0,
          "#{Lab::LedgerWriter::CREATE_TABLE}; CREATE TABLE IF NOT EXISTS ledger.accounts (id INT PRIMARY KEY); " \
          'REPLACE INTO ledger.accounts VALUES (1)')
+    # An applier can abort a session that is taking a lock.
+    lab.members.each { |member| rows(member, 'SET wsrep_sync_wait = 1; SELECT * FROM ledger.accounts') }
     @writer = current_writer
   end
   after do
@@ -114,9 +117,13 @@ RSpec.describe 'the single writer', type: :cluster do
 
   it 'does not open the next writer while flow control holds back a commit of the old one', :gate do
     session, blocker = connect('proxy/0'), Lab::PersistentClient.new(lab.vm(standbys.last), Lab::SOCKET_CLIENT)
-    blocker.query('LOCK TABLES ledger.entries WRITE')
-    commits = Thread.new { loop { session.query(insert) } rescue Lab::Connection::Lost }
-    wait('flow control') { wsrep(writer, 'local_send_queue').to_i.positive? }
+    expect(blocker.query_once('LOCK TABLES ledger.entries WRITE')).to be_truthy
+    commits = Thread.new { loop { session.query(insert) } rescue $ERROR_INFO }
+    wait('flow control') do
+      raise "the commits ended before flow control began: #{commits.value}" unless commits.alive?
+
+      wsrep(writer, 'local_send_queue').to_i.positive?
+    end
     switchover = Thread.new { ctl(writer, 'switchover', standbys.first, '--wait', '1s', limit: 200) }
     wait('the writer to wait for the commit') do
       log(writer, 'galera-agent/galera-agent.log').include?('is still committing')
@@ -347,9 +354,9 @@ RSpec.describe 'the single writer', type: :cluster do
       lab.mariadbd(writer) != server || wsrep(writer, 'cluster_status') == 'non-Primary'
     end
     lab.heal
-    wait('the old writer to be killed') do
-      log(writer, 'mariadb/mariadb.err.log').include?('writer.killed') && lab.mariadbd(writer) != server
-    end
+    wait('the old writer to exit') { lab.mariadbd(writer) != server }
+    events = log(writer, 'mariadb/mariadb.err.log').lines.grep(/ERROR|Server status change/).last(12)
+    expect(log(writer, 'mariadb/mariadb.err.log')).to include('writer.killed'), events.join
   end
 
   # Covers: H1, H8

@@ -20,6 +20,15 @@ module Mutants
 
     attr_reader :number, :name, :file, :text
 
+    # Returns those of DEFAULT_FILES that differ from `commit`.
+    def self.files_changed_since(commit)
+      changed, status = Open3.capture2(*%w[git diff --name-only --diff-filter=d], commit, '--', '*.rs')
+      Mutants.fail!("#{commit} is not a commit") unless status.success?
+      files = changed.lines(chomp: true)
+        .select { |file| DEFAULT_FILES.any? { |glob| File.fnmatch?(glob, file, File::FNM_EXTGLOB) } }
+      files.any? ? files : Mutants.fail!("no rule has changed since #{commit}")
+    end
+
     # Lists the mutants in `files`. The default is all pure parsing and decision code.
     def self.list(files)
       files = DEFAULT_FILES if files.empty?

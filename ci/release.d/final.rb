@@ -102,7 +102,9 @@ module Release
       components = Blob.upstream('.').values
         .select { |entry| entry['shipped'] }
         .map { |entry| "- #{entry['name']} #{entry['version']}\n" }
-      "# #{NAME} #{@version}\n\n#{@changelog.unreleased}\n\n## Components\n\n#{components.join}\n" \
+      # The notes are two directories below the changelog.
+      changes = @changelog.unreleased.gsub(%r{\]\((?!\w+://|#)}, '](../../')
+      "# #{NAME} #{@version}\n\n#{changes}\n\n## Components\n\n#{components.join}\n" \
       "See `src/guide/reference/compatibility.md` for the tested platforms.\n"
     end
 

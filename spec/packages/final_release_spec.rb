@@ -61,12 +61,12 @@ RSpec.describe 'ci/release --final' do
 
   it 'builds consecutive releases, each with its own changelog section and release notes' do
     release_final('1.9.0')
-    add_changelog_entry('- Second.')
+    add_changelog_entry('- [Second](a.md).')
     release_final('1.10.0')
     expect(read('CHANGELOG.md').gsub(/\d{4}-\d\d-\d\d/, 'DAY'))
-      .to eq("# Changelog\n\n## Unreleased\n\n## 1.10.0 - DAY\n\n- Second.\n\n## 1.9.0 - DAY\n\n- First.\n")
+      .to eq("# Changelog\n\n## Unreleased\n\n## 1.10.0 - DAY\n\n- [Second](a.md).\n\n## 1.9.0 - DAY\n\n- First.\n")
     expect(read("#{release_prefix}-1.10.0.md"))
-      .to start_with("# mariadb-galera 1.10.0\n\n- Second.\n\n## Components\n\n- Galera 4\n\n")
+      .to start_with("# mariadb-galera 1.10.0\n\n- [Second](../../a.md).\n\n## Components\n\n- Galera 4\n\n")
     expect(run!('git ls-files').split)
       .to include("#{release_prefix}-1.9.0.yml", "#{release_prefix}-1.10.0.yml", '.final_builds/packages/p/index.yml')
     expect(run!('git status --short --ignored')).to include('!! .blobstore/', '!! mariadb-galera-1.10.0.tgz')

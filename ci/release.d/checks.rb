@@ -14,6 +14,7 @@ module Release
   sources = [scripts, %r{\A(Cargo\.|src/|config/|packages/)}]
   in_labs = [*sources, %r{\A(jobs|templates)/}, %r{\Aspec/(?!jobs/.*_spec\.rb|packages/|cluster/\w+_spec\.rb)}]
   with_specs = [*in_labs, %r{\Aspec/cluster/}]
+  with_samples = [*sources, %r{\A(spec/(golden|frozen)/|docs/.*\.json)}]
   everything = [/./]
 
   rust = 'rustc --version | cut -d " " -f 1,2'
@@ -54,19 +55,23 @@ module Release
     on_debian.call("extended/#{name}", "ci/test --extended cluster-#{name}",
                    labs: labs, inputs: [*in_labs, %r{\Aspec/cluster/#{file}}])
   end
-  packages = 'galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera socat'
-  with_packages = "ci/setup packages; ci/release blobs; ci/release compile #{packages}"
-  # Until a release is tagged, this is a commit whose programs really differ, from after the last change of formats.
-  update_from = nil
+  packages = %w[galera-4 haproxy socat mariadb mariadb-11-8 mariadb-galera galera-backup]
+  compile = ->(*names) { "ci/setup packages; ci/release blobs; ci/release compile #{names.join(' ')}" }
+  servers = { '10.11' => 'mariadb', '11.8' => 'mariadb-11-8' }
+  # Until a release is tagged, these commits stand in for it. The first has other programs, and is from after the last
+  # change of formats. The rules of the second have passed the mutation tests.
+  update_from, mutated_at = '10ab20c2', '56a33488'
+  bosh = { 'the BOSH CLI' => 'command -v bosh' }
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
 
   CHECKS = [
     on_debian.call('demo', 'ci/demo', { 'outages' => /== Outage \d/ }, inputs: in_labs),
     on_debian.call('gate/without-labs', 'ci/test --no-clusters', tests.merge(examples), inputs: everything),
     on_debian.call('gate/clusters', 'ci/test --clusters'),
+    on_debian.call('extended/without-labs', 'ci/test --extended rust jobs', tests.merge(examples), inputs: everything),
     # The package specs skip an example without the blobs.
-    on_debian.call('extended/without-labs', 'ci/release blobs; ci/test --extended rust jobs packages',
-                   tests.merge(examples), inputs: everything),
+    on_debian.call('extended/packages', 'ci/release blobs; ci/test --extended packages', inputs: everything)
+      .tap { |check| check.needs = bosh },
     *extended_clusters,
     on_debian.call('restores', "#{with_build}; ci/test restores", labs: 1),
     on_debian.call('random-restores', "#{with_build}; LAB=random ci/test random-restores --seed 1",
@@ -75,39 +80,40 @@ module Release
     on_debian.call('applications', "#{with_build}; ci/test applications", labs: 1),
     *chaos,
     on_debian.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
-                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }, inputs: in_labs),
+                   { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ }, inputs: in_labs)
+      .tap { |check| check.needs = { 'the logs of the chaos checks' => 'test -d target/chaos/server-logs' } },
     on_debian.call('integrations', 'ci/test integrations').tap do |check|
       check.needs = { 'micromamba' => 'command -v micromamba' }
       check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
     end,
-    on_debian.call('update', "ci/test update #{update_from}").tap do |check|
-      check.needs = { 'a release tag or an earlier commit' => "git describe --tags --match 'v[0-9]*' HEAD^" }
-      check.needs = nil if update_from
-    end,
+    on_debian.call('update', "ci/test update #{update_from}")
+      .tap { |check| check.needs = { "the commit #{update_from}" => "git cat-file -e #{update_from}" } },
     Check.new(name: 'model', command: 'ci/test model 300', inputs: sources, counts: model_counts, versions: rust),
-    Check.new(name: 'mutants', command: 'ci/test mutants', counts: { 'mutants' => /^(\d+) mutants: / }, versions: rust,
-              inputs: sources, needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),
+    Check.new(name: 'mutants', command: "ci/test mutants --since #{mutated_at}", inputs: with_samples, versions: rust,
+              counts: { 'mutants' => /^(\d+) mutants: / }, needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),
     Check.new(name: 'fuzz', command: 'ci/test fuzz 2', counts: { 'executions' => / (\d+) executions/ },
-              inputs: sources, versions: rust.sub('rustc', 'rustc +nightly'),
+              inputs: with_samples, versions: rust.sub('rustc', 'rustc +nightly'),
               needs: { 'cargo-fuzz' => 'command -v cargo-fuzz', 'nightly Rust' => 'cargo +nightly --version' }),
-    Check.new(name: 'compile', command: with_packages, inputs: sources,
-              versions:
-                "#{compiled.call('10.11')} | tr '\\n' ';'; echo ' MariaDB #{pinned.call('mariadb/mariadb-11.8.')}'"),
-    Check.new(name: 'packages', command: 'ci/test packages', inputs: [*with_specs, %r{\Aspec/packages/}],
-              counts: examples, versions: compiled.call('10.11')),
-    *%w[10.11 11.8].flat_map do |series|
+    *packages.map do |name|
+      Check.new(name: "compile/#{name}", command: compile.call(name), inputs: sources,
+                versions: servers.key(name)&.then(&compiled))
+    end,
+    Check.new(name: 'packages', command: "#{compile.call(*packages)}; ci/test packages", counts: examples,
+              inputs: [*with_specs, %r{\Aspec/packages/}], versions: compiled.call('10.11')),
+    *servers.flat_map do |series, server|
       parts = { 'gate' => 'ci/test --clusters',
                 'patches' => 'ci/test --only differences parallel_appliers compiled_packages' }
       # The differences are the replay's reduced cases.
       parts['replay'] = 'ci/test replay' if series == '10.11'
       parts.map do |part, command|
-        Check.new(name: "compiled-#{series}/#{part}", inputs: with_specs, counts: examples,
-                  command: "#{with_packages}; LAB_SERIES=#{series} LAB_COMPILED=1 #{command}",
-                  versions: compiled.call(series))
+        Check.new(name: "compiled-#{series}/#{part}", inputs: with_specs, versions: compiled.call(series),
+                  counts: examples.merge('replayed tests' => /: (\d+) of \d+ tests replayed/),
+                  command: "#{compile.call(*packages - servers.values, server)}; " \
+                           "LAB_SERIES=#{series} LAB_COMPILED=1 #{command}")
       end
     end,
     Check.new(name: 'tarball', command: 'ci/release target/qualify/mariadb-galera.tgz',
               inputs: [*sources, %r{\A(jobs/|LICENSE)}], versions: 'bosh --version | sed -n 1p',
-              needs: { 'the BOSH CLI' => 'command -v bosh' })
+              needs: bosh)
   ].freeze
 end

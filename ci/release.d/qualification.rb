@@ -40,6 +40,7 @@ module Release
       @time_limit = time_limit
       @running = []
       read_inputs
+      raise Refused, "the checkout has changes; commit or remove them: #{@changed.join(', ')}" if @changed.any?
     end
 
     # Runs the named rows and parts, or else all checks that have no current pass.
@@ -98,12 +99,13 @@ module Release
     # Reads the names and hashes of the tracked files, and forgets what was derived from them.
     def read_inputs
       paths = "-- . ':!#{RESULTS}' ':!#{TABLE}'"
-      changes = output_of("git status --porcelain #{paths}")
-      raise Refused, "the checkout has changes; commit or remove them:\n#{changes}" unless changes.empty?
-
+      listings = ['git diff --name-only --no-renames HEAD', 'git ls-files --others --exclude-standard']
+      @changed = listings.flat_map { |listing| output_of("#{listing} #{paths}").lines(chomp: true) }
       @files = output_of("git ls-files -z --stage #{paths}").split("\0").map { |line| line.split("\t", 2) }
       @digests, @versions = {}, {}
     end
+
+    def uncommitted_inputs?(check) = @changed.any? { |path| check.inputs.any? { |it| it.match?(path) } }
 
     def fingerprint(check)
       files = @digests[check.inputs] ||=
@@ -140,10 +142,13 @@ module Release
     def room_for?(check) = [check, *@running.map(&:check)].sum { |it| it.labs || MAX_LABS } <= MAX_LABS
 
     def start(check)
+      read_inputs
+      return warn "#{check.name}: not started, because its inputs are not committed" if uncommitted_inputs?(check)
+
       missing = check.needs.to_h.reject { |_, probe| shell(probe).last.success? }.keys
       if missing.any?
-        # Another machine may have passed it.
-        return if outcome(check) == 'passed'
+        # Another machine may have run it.
+        return if %w[passed failed].include?(outcome(check))
 
         return record(check, 'outcome' => 'not run', 'reason' => "needs #{missing.join(' and ')}")
       end
@@ -171,15 +176,21 @@ module Release
         _, status = Process.wait2(running.pid, Process::WNOHANG)
         if status
           @running.delete(running)
-          read_inputs
-          is_unchanged = fingerprint(running.check) == running.fingerprint
-          raise Refused, "the inputs of #{running.check.name} changed while it ran" unless is_unchanged
-
-          record(running.check, judge(running.check, status.success?, File.read(running.log, encoding: 'UTF-8').scrub))
+          record_exit(running, status)
         elsif now > running.deadline
           stop([running])
           record(running.check, 'outcome' => 'failed', 'reason' => "stopped after #{@time_limit} s")
         end
+      end
+    end
+
+    def record_exit(running, status)
+      check = running.check
+      read_inputs
+      if uncommitted_inputs?(check) || fingerprint(check) != running.fingerprint
+        warn "#{check.name}: not recorded, because its inputs changed while it ran"
+      else
+        record(check, judge(check, status.success?, File.read(running.log, encoding: 'UTF-8').scrub))
       end
     end
 
@@ -208,11 +219,14 @@ module Release
 
       failed = open.select { |part| outcome(part) == 'failed' }
       state = failed.any? ? 'failed' : open.map { |part| outcome(part) }.min
-      reason = @results.dig(open.first.name, 'reason') unless state == 'out of date'
-      return [state, reason].compact.join(': ') if parts.one?
+      return [state, reason_of(open.first)].compact.join(': ') if parts.one?
+      return "failed: #{failed.map(&:name).join(', ')}" if failed.any?
 
-      "#{state}: #{failed.any? ? failed.map(&:name).join(', ') : "#{open.size} of #{parts.size} parts"}"
+      reasons = open.filter_map { |part| reason_of(part)&.then { |reason| "; #{part.name}: #{reason}" } }
+      "#{state}: #{open.size} of #{parts.size} parts#{reasons.join}"
     end
+
+    def reason_of(check) = (@results.dig(check.name, 'reason') unless outcome(check) == 'out of date')
 
     def record(check, result)
       stamp = { 'date' => Time.now.utc.strftime('%F'), 'inputs' => fingerprint(check), 'versions' => versions(check) }

@@ -99,29 +99,37 @@ RSpec.describe Release::Qualification do
   it 'lets the results be committed while a check runs, but not its inputs' do
     git = 'git add .; git -c user.name=a -c user.email=a@example.com commit --quiet -m change; echo 1 examples'
     expect(qualify([check('first'), check('second', git)]).exit_code).to eq(0)
-    expect { described_class.new(@root, [check('third', "touch code; #{git}")]).run }
-      .to raise_error(described_class::Refused, /inputs of third changed/).and output.to_stderr
+    expect(qualify([check('third', "touch code; #{git}")]).table).to match(/third .* not run/)
   end
 
   it 'runs no cluster again for a document outside the guide' do
     affected = ->(path) { Release::CHECKS.select { |check| check.inputs.any? { |it| it.match?(path) } }.map(&:name) }
     expect(%w[README.md docs/development/testing.md].map(&affected))
-      .to all(eq(%w[gate/without-labs extended/without-labs]))
+      .to all(eq(%w[gate/without-labs extended/without-labs extended/packages]))
     expect(affected.call('src/protocol/timers.rs')).to eq(Release::CHECKS.map(&:name))
     expect(affected.call('spec/cluster/proxy_spec.rb').grep(/extended|chaos/))
-      .to eq(%w[extended/without-labs extended/proxy])
+      .to eq(%w[extended/without-labs extended/packages extended/proxy])
   end
 
-  it 'refuses a checkout with changes, also if a check makes them' do
-    qualification = described_class.new(@root, [check('writing', 'echo 1 examples; touch stray')])
-    expect { qualification.run }.to raise_error(described_class::Refused, /stray/).and output.to_stderr
+  it 'refuses a checkout with changes, and after a later one drops only the checks that it can affect' do
+    checks = [check('writing', 'echo 1 examples; touch stray'), check('later'), check('other', inputs: [/\Acode/])]
+    expect(qualify(checks).table).to match(/writing .* not run.*\n.*later .* not run.*\n.*other .* passed/)
+    expect(runs).to eq(%w[writing other])
     expect { described_class.new(@root, []) }.to raise_error(described_class::Refused, /stray/)
-    expect(qualification.table).to include('not run')
+  end
+
+  it 'keeps a failure on a machine that lacks the tool, and names the part that needs one' do
+    needs = { 'tool' => 'test -e target/tool' }
+    checks = [check('bad', 'false', needs: needs), check('row/first'), check('row/second', needs: needs)]
+    shell('mkdir target; touch target/tool')
+    qualify(checks, 'bad')
+    shell('rm target/tool')
+    expect(qualify(checks).table).to match(%r{bad .* failed.*\n.* not run: 1 of 2 parts; row/second: needs tool})
   end
 
   it 'compiles every package, and runs 130 chaos schedules on the compiled Galera' do
     commands = Release::CHECKS.map(&:command).join("\n")
-    expect(commands[%r{ci/release blobs; ci/release compile ([^;\n]*)}, 1].split)
+    expect(Release::CHECKS.select { |check| check.row == 'compile' }.map { |check| check.command.split.last })
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
     expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(130)
     expect(commands.lines.grep(%r{ci/chaos })).to all(include('LAB_COMPILED=galera-4'))

@@ -421,7 +421,7 @@ pub fn kill_process_tree(pid: i32) {
 /// Returns the bytes that a process has read and written, excluding socket I/O that the kernel counts separately. The
 /// value grows during storage engine recovery, but not while the process only uses CPU.
 pub fn total_io_bytes(pid: i32) -> u64 {
-    sum_io_counters(pid, &["rchar", "wchar", "read_bytes", "write_bytes"])
+    sum_io_counters(pid, &ALL_IO_COUNTERS)
 }
 
 /// Returns the sum of [`total_io_bytes`] over a process and all its descendants.
@@ -440,32 +440,49 @@ pub fn disk_write_bytes(pid: i32) -> u64 {
     sum_io_counters(pid, &["write_bytes"]).wrapping_sub(sum_io_counters(pid, &["cancelled_write_bytes"]))
 }
 
-/// How much a thread has run, from `/proc/PID/task/TID/schedstat`.
-#[derive(Debug, Clone, Copy)]
+/// How much a thread has run, from `schedstat` and `io` in `/proc/PID/task/TID`.
+#[derive(Debug, Clone, Copy, Default)]
 pub struct ThreadActivity {
     cpu_nanos: u64,
     wakeups: u64,
+    io_bytes: u64,
 }
 
 impl ThreadActivity {
     pub fn read(pid: i32, thread_id: u64) -> Option<ThreadActivity> {
-        let text = fs::read_to_string(format!("/proc/{pid}/task/{thread_id}/schedstat")).ok()?;
+        let thread = format!("{pid}/task/{thread_id}");
+        let text = fs::read_to_string(format!("/proc/{thread}/schedstat")).ok()?;
         let mut fields = text.split_whitespace().map(|field| field.parse().ok());
-        Some(ThreadActivity { cpu_nanos: fields.next()??, wakeups: fields.nth(1)?? }).filter(|read| read.wakeups > 0)
+        let (cpu_nanos, wakeups) = (fields.next()??, fields.nth(1)??);
+        (wakeups > 0).then(|| ThreadActivity {
+            cpu_nanos,
+            wakeups,
+            io_bytes: sum_io_counters(thread, &ALL_IO_COUNTERS),
+        })
     }
 
-    /// Returns whether the thread has computed, or waited for a series of reads, since about a second ago. A thread
-    /// that waits for a lock wakes once a second.
+    /// Returns whether the thread has computed, or waited for a series of reads, since about a second ago.
+    ///
+    /// Waking alone is no work. A thread that waits for a lock wakes once a second. While one applier waits to apply a
+    /// view, each of the others wakes every 10 ms (`ReplicatorSMM::async_recv` in Galera).
     pub fn has_worked_since(self, earlier: ThreadActivity) -> bool {
         const MIN_CPU_NANOS: u64 = 5_000_000;
+        // About ten times the measured cost.
+        const CPU_NANOS_PER_WAKEUP: u64 = 50_000;
         const MIN_WAKEUPS: u64 = 20;
-        self.cpu_nanos >= earlier.cpu_nanos + MIN_CPU_NANOS || self.wakeups >= earlier.wakeups + MIN_WAKEUPS
+        let wakeups = self.wakeups.saturating_sub(earlier.wakeups);
+        let has_computed = self.cpu_nanos >= earlier.cpu_nanos + MIN_CPU_NANOS + wakeups * CPU_NANOS_PER_WAKEUP;
+        let has_waited_for_io = wakeups >= MIN_WAKEUPS && self.io_bytes != earlier.io_bytes;
+        has_computed || has_waited_for_io
     }
 }
 
-/// Sums the given counters in `/proc/PID/io`. They include the I/O of children that the process has reaped.
-fn sum_io_counters(pid: i32, keys: &[&str]) -> u64 {
-    let io = fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
+const ALL_IO_COUNTERS: [&str; 4] = ["rchar", "wchar", "read_bytes", "write_bytes"];
+
+/// Sums the given counters in `/proc/TASK/io`, where `task` is `PID` or `PID/task/TID`. Those of a process include the
+/// I/O of children that it has reaped.
+fn sum_io_counters(task: impl std::fmt::Display, keys: &[&str]) -> u64 {
+    let io = fs::read_to_string(format!("/proc/{task}/io")).unwrap_or_default();
     io.lines()
         .filter_map(|line| line.split_once(": "))
         .filter(|(key, _)| keys.contains(key))
@@ -475,7 +492,26 @@ fn sum_io_counters(pid: i32, keys: &[&str]) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use galera::table_test::check_all_rows;
+
     use super::*;
+
+    #[test]
+    fn thread_that_only_wakes_has_not_worked() {
+        let rows = [
+            (0, 1, 0, false, "waits for a lock"),
+            (1, 100, 0, false, "polls while another applier waits to apply a view"),
+            (6, 160, 0, false, "polls on a slow VM"),
+            (1, 1, 80, false, "logs its wait"),
+            (3, 30, 30 << 14, true, "reads pages from a slow disk"),
+            (6, 2, 0, true, "computes on a starved VM"),
+            (400, 3000, 0, true, "computes, and contends for latches"),
+        ];
+        check_all_rows(rows, |(cpu_millis, wakeups, io_bytes, expected, case)| {
+            let activity = ThreadActivity { cpu_nanos: cpu_millis * 1_000_000, wakeups, io_bytes };
+            assert_eq!(activity.has_worked_since(ThreadActivity::default()), expected, "{case}");
+        });
+    }
 
     #[test]
     fn sst_script_is_matched_by_datadir() {

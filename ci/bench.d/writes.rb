@@ -16,7 +16,7 @@ module Bench
     def initialize(lab, runs: 3, seconds: 3, **options)
       @lab, @runs, @seconds = lab, runs, seconds
       @flush_ms = options.fetch(:'flush-ms', [2, 5]).map { |text| Integer(text) }
-      @appliers = options.fetch(:appliers, [1, 8]).map { |text| Integer(text) }
+      @appliers = options.fetch(:appliers, [1, 16]).map { |text| Integer(text) }
       return if options[:appliers] || Lab::Packages.compiled.include?('galera-4')
 
       abort 'ci/bench: run `ci/test packages` first, which compiles the Galera that parallel appliers need'

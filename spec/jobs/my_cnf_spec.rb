@@ -53,7 +53,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       'port' => [13_306, 'port' => '13306', 'wsrep_node_incoming_address' => '10.0.0.5:13306'],
       'strict_reads' => [true, 'wsrep_sync_wait' => '7'],
       'cluster_name' => ['big', 'wsrep_cluster_name' => 'big'],
-      'applier_threads' => [16, 'wsrep_slave_threads' => '16'],
+      'applier_threads' => [32, 'wsrep_slave_threads' => '32'],
       'innodb_buffer_pool_size' => ['48G', 'innodb_buffer_pool_size' => '48G'],
       'innodb_log_file_size' => ['2G', 'innodb_log_file_size' => '2G'],
       'max_connections' => [2000, 'max_connections' => '2000'],

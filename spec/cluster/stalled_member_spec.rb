@@ -86,7 +86,7 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
   end
 
   it 'is restarted if an import has deadlocked with a schema change' do
-    # The idle ones poll while one applier waits to apply a view.
+    # Idle appliers poll while one applier waits to apply a view.
     rows(writer, 'SET GLOBAL wsrep_slave_threads = 16')
     with_client_load('an import deadlock') do
       stalls.import_deadlock(writer) do

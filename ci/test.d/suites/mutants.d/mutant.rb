@@ -46,7 +46,7 @@ module Mutants
         # Drop the line and column, so that the name is stable when the surrounding code changes.
         name = json.fetch('name').sub(/:\d+:\d+:/, ':').split.join(' ')
         new(json, number, (name_counts[name] += 1) == 1 ? name : "#{name} (#{name_counts[name]})", texts[json['file']])
-      end
+      end.reject(&:in_const_function?)
     end
 
     def initialize(json, number, name, text)
@@ -60,6 +60,9 @@ module Mutants
           1...function.end - 1
       end
     end
+
+    # The compiler evaluates such a function, so its mutants cannot be selected at run time.
+    def in_const_function? = text[char_range(@json['function']['span']).begin...body.begin].include?('const fn ')
 
     def function = "#{file}:#{body.begin}"
     def return_type = @json['function']['return_type']

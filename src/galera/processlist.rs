@@ -18,7 +18,7 @@ const TOI_STATEMENT_PREFIXES: [&str; 14] = [
     "GRANT",
     "REVOKE",
     "SET PASSWORD",
-    "SET DEFAULT",
+    "SET DEFAULT ROLE",
     "INSTALL",
     "UNINSTALL",
 ];
@@ -308,6 +308,8 @@ mod tests {
             ("ALTER TABLE t FORCE", 9, "Waiting for TOI DDL", false, true),
             ("TRUNCATE`t`", 0, "", false, true),
             ("SET DEFAULT ROLE r", 0, "", false, true),
+            ("SET default_storage_engine = InnoDB", 0, "", false, false),
+            ("CREATE\n  TEMPORARY TABLE t (c INT)", 0, "", true, false),
             (copy, 0, "Sending data", false, true),
             (copy, 9, ISOLATION_WAIT_STATE, false, true),
             (copy, 1, "Sending data", false, false),

@@ -5,6 +5,9 @@
 //! only then executes the returned commands in order. The result of the last command is the next event. If a
 //! command fails, the runtime skips the rest and sends [`WriterEvent::Failed`].
 
+#[cfg(test)]
+mod tests;
+
 use std::time::Duration;
 
 use serde_json::json;

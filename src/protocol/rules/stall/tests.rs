@@ -3,6 +3,7 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
 use super::dropouts::{DropoutCounter, Presence};
 use super::tracker::{StallDecision, StallSample, StallTracker};
+use super::watchdog::{StallCommand, StallEvent, StallWatchdog};
 use super::*;
 use crate::fixtures::*;
 use crate::rules::leave::check_leave;
@@ -420,4 +421,58 @@ fn removed_member_is_unreachable_if_no_peer_can_connect() {
         ([unreachable_peer(1), unreachable_peer(2)], false),
     ];
     check_all_rows(rows, |(peers, expected)| assert_eq!(is_unreachable_for_peers("mysql/0", &peers), expected));
+}
+
+/// Returns the commands in short form, in which a log event is its name.
+fn send(watchdog: &mut StallWatchdog, event: StallEvent, at: u64) -> Vec<String> {
+    let describe = |command| match command {
+        StallCommand::Log(event) => event.name.to_owned(),
+        other => format!("{other:?}"),
+    };
+    watchdog.handle(event, Duration::from_secs(at)).into_iter().map(describe).collect()
+}
+
+#[test]
+fn watchdog_publishes_the_stall_and_polls_its_peers_before_it_isolates_the_member() {
+    let watchdog = &mut StallWatchdog::new("mysql/0".into(), TIMEOUT);
+    let removal = |watchdog: &StallWatchdog| watchdog.stall(Duration::from_secs(15)).map(|stall| stall.removal);
+    let peers = || StallEvent::PeersPolled([1, 2].map(|n| reachable(synced(n))).into());
+    assert!(send(watchdog, peers(), 0).is_empty());
+    assert!(send(watchdog, StallEvent::Sampled(blocked_by(StallCause::RowLock)), 0).is_empty());
+    assert_eq!(send(watchdog, StallEvent::Sampled(blocked_by(StallCause::RowLock)), 15), ["PollPeers"]);
+    assert_eq!(removal(watchdog), Some(Removal::Pending));
+    assert_eq!(send(watchdog, peers(), 15), ["stall.removed", "Isolate"]);
+    assert_eq!(removal(watchdog), Some(Removal::Done));
+    let failure = StallEvent::IsolationFailed("timed out".into());
+    assert_eq!(send(watchdog, failure, 16), ["KillServer", "stall.server_killed"]);
+    send(watchdog, StallEvent::ServerDown, 17);
+    assert_eq!(removal(watchdog), None);
+}
+
+#[test]
+fn failed_sample_counts_only_for_an_overdue_handover() {
+    let watchdog = &mut StallWatchdog::new("mysql/0".into(), TIMEOUT);
+    send(watchdog, StallEvent::Sampled(blocked_by(StallCause::RowLock)), 0);
+    assert!(send(watchdog, StallEvent::SamplingFailed(StallSample::default()), 10).is_empty());
+    assert!(watchdog.stall(Duration::from_secs(10)).is_some());
+    let overdue = StallSample { overdue_handover: Some(Unhealthy), ..StallSample::default() };
+    assert_eq!(send(watchdog, StallEvent::SamplingFailed(overdue), 11), ["PollPeers"]);
+}
+
+#[test]
+fn sessions_of_a_removed_member_end_only_if_they_may_block_it() {
+    let unanswered = StallSample { wsrep: None, ..blocked_by(StallCause::Unresponsive) };
+    let rows: [(Vec<_>, _, _); 4] = [
+        (vec![isolated(Some(StallCause::RowLock))], true, "a lock"),
+        (vec![isolated(Some(StallCause::DiskFull))], false, "a full disk"),
+        ((0..=35).map(|at| flapping(at, 14, 2)).collect(), false, "a flapping link"),
+        (vec![unanswered], false, "the server does not answer"),
+    ];
+    check_all_rows(rows, |(samples, expected, case)| {
+        let watchdog = &mut StallWatchdog::new("mysql/0".into(), TIMEOUT);
+        for (at, sample) in (0..).zip(samples) {
+            send(watchdog, StallEvent::Sampled(sample), at);
+        }
+        assert_eq!(send(watchdog, StallEvent::Isolated, 35) == ["ReleaseLocks"], expected, "{case}");
+    });
 }

@@ -707,6 +707,8 @@ mod tests {
         assert_eq!(tables_with_corrupt_pages(&line.repeat(2)), ["shop/docs"]);
         assert!(tables_with_corrupt_pages(&[line, start].concat()).is_empty());
         assert!(tables_with_corrupt_pages(&quoted).is_empty());
+        let many: String = (0..30).map(|n| line.replace("docs", &format!("docs{n}"))).collect();
+        assert_eq!(tables_with_corrupt_pages(&many).len(), 20);
     }
 
     // Covers: T14

@@ -330,7 +330,7 @@ mod tests {
         for index in ["0", "18446744073709551615"] {
             let isolated = WsrepStatus::from_rows(&rows("0", index), false).unwrap();
             assert!(!isolated.is_primary() && !isolated.is_synced() && isolated.incoming_addresses.is_empty());
-            assert_eq!(isolated.is_behind_loss_of_quorum(), index == "0");
+            assert_eq!((isolated.cluster_size, isolated.is_behind_loss_of_quorum()), (1, index == "0"));
         }
         for (weight, index) in [("3", "0"), ("3", "18446744073709551615")] {
             assert!(WsrepStatus::from_rows(&rows(weight, index), false).unwrap().is_synced(), "{weight} {index}");

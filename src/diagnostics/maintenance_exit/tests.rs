@@ -34,6 +34,13 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
             "one is down",
         ),
         (
+            vec![pair(0), pair(1), down_member(2, 9).without_supervisor()],
+            &cluster_wide,
+            "",
+            false,
+            "one is down, and nothing would start it",
+        ),
+        (
             vec![known(0, 9), known(1, 10), known(2, 9)],
             &cluster_wide,
             "mysql/1: bootstrap: EveryMemberSeen",

@@ -670,5 +670,12 @@ mod tests {
         assert_eq!(changes_on_a_flapping_link(2, |o| o), [(48, false), (112, true), (128, false)]);
         assert_eq!(changes_on_a_flapping_link(1, |o| o), [], "the members lost quorum too");
         assert_eq!(changes_on_a_flapping_link(2, Observation::in_maintenance), []);
+        let with_joiner = |o: Observation| match o.member.name == "mysql/1" {
+            true => o.with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining),
+            false => o,
+        };
+        assert_eq!(changes_on_a_flapping_link(2, with_joiner), [], "a member is not Synced");
+        let without_addresses = |o: Observation| o.with_wsrep(|wsrep| wsrep.incoming_addresses.clear());
+        assert_eq!(changes_on_a_flapping_link(2, without_addresses), [], "no view is known to have the arbitrator");
     }
 }

@@ -89,6 +89,7 @@ mod tests {
             let peer =
                 reference.clone().with(|o| o.writer.iter_mut().for_each(|writer| writer.proxy_contact = contact));
             assert_eq!(outranks(&peer, DataRank::Differs, STRICT_HEALTH_POLICY), expected);
+            assert!(!outranks(&peer, DataRank::Agrees, STRICT_HEALTH_POLICY));
         });
     }
 

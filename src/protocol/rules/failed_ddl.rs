@@ -86,7 +86,7 @@ mod tests {
     use galera::uuid::Uuid;
 
     use super::*;
-    use crate::fixtures::{STATE_UUID, down_member, position_at, primary_of_three, removed_over_ddl, saved_view};
+    use crate::fixtures::*;
     use crate::state::{Inconsistency, UnsyncedSst};
     use crate::types::epoch::Epoch;
 
@@ -148,6 +148,21 @@ mod tests {
             }
             let position = position_if_ddl_failed_everywhere(&member.position_status, &member.member_state, &cluster);
             assert_eq!(position, is_exact.then(|| position_at(40)), "{later_epochs:?}");
+        });
+    }
+
+    #[test]
+    fn vote_is_abandoned_by_a_peer_that_was_removed_in_the_same_epoch() {
+        let own = non_primary_member(0, 9, 1).with_wsrep(|w| (w.ready, w.local_index) = (true, Some(0)));
+        let vote = |failed_ddl_seqno| Some(AbandonedVote { peer: "mysql/1".into(), failed_ddl_seqno });
+        let rows = [
+            (removed_over_ddl(1, 10, 12), vote(Some(10)), "over this member's next write set"),
+            (removed_over_ddl(1, 11, 12), vote(None), "over another statement"),
+            (removed_over_ddl(1, 10, 12).with(|o| o.member_state.data.epoch_id = None), None, "in another epoch"),
+            (down_member(1, 9), None, "the peer has only stopped"),
+        ];
+        check_all_rows(rows, |(peer, expected, case)| {
+            assert_eq!(find_abandoned_vote(&own, &[reachable(peer)]), expected, "{case}");
         });
     }
 }

@@ -512,6 +512,9 @@ mod tests {
         let stuck = PrimaryComponent { failed_seqnos: None, ..primary_component(100) };
         let verdict = check_join(&member.position_status, &member.member_state, &stuck);
         assert!(matches!(verdict, Err(JoinRefused::NotAppliedYet { applied_seqno: 100, .. })), "{verdict:?}");
+        let continued = PrimaryComponent { failed_seqnos: None, ..primary_component(200) };
+        let verdict = check_join(&member.position_status, &member.member_state, &continued);
+        assert!(matches!(verdict, Err(JoinRefused::UnknownPosition(_))), "{verdict:?}");
     }
 
     fn state_in_epoch(epoch_id: u128, epoch_specs: &[(u128, u64)]) -> MemberState {

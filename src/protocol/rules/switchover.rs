@@ -204,10 +204,12 @@ mod tests {
     #[test]
     fn switchover_avoids_a_differing_member() {
         let differing = |n| reachable(primary_member(n, 9, &[0, 1, 2]).differing());
+        let without_accounts = primary_member(1, 9, &[0, 1, 2]).with(|o| o.consistency.admin_account_missing = true);
         let rows = [
             ([healthy_peer(0), differing(1), healthy_peer(2)], 2, false),
             ([healthy_peer(0), differing(1), unreachable_peer(2)], 1, false),
             ([differing(0), differing(1), differing(2)], 1, true),
+            ([healthy_peer(0), reachable(without_accounts), healthy_peer(2)], 2, false),
         ];
         check_all_rows(rows, |(peers, chosen, can_be_named)| {
             assert_eq!(choose_switchover_target("mysql/0", &peers).map(|m| m.index), Ok(chosen));
@@ -242,6 +244,14 @@ mod tests {
         let peers = [damaged, Observation { out_of_rotation: true, ..good }].map(reachable);
         let obstacle = find_required_successor(&writer, &peers).unwrap_err().to_string();
         assert_eq!(obstacle, "table shop.orders is missing or has other columns on mysql/1 than on mysql/0");
+    }
+
+    #[test]
+    fn donor_is_an_alternative_to_other_columns() {
+        let [writer, damaged, good] = members_with_difference(0, &column_difference(&[&[0, 2], &[1]], Some(0)));
+        let donor = good.with_wsrep(|wsrep| wsrep.local_state = galera::wsrep::WsrepLocalState::Donor);
+        let peers = [damaged, donor].map(reachable);
+        assert_eq!(find_required_successor(&writer, &peers).unwrap().map(|member| member.index), Some(2));
     }
 
     #[test]

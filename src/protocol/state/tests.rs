@@ -500,3 +500,16 @@ fn newer_intent_for_a_member_replaces_the_older_one() {
     state.record_bootstrap_intent(bootstrap_intent(3));
     assert_eq!(state.bootstrap.intents, [bootstrap_intent(3)]);
 }
+
+#[test]
+fn view_is_recorded_as_own_only_after_a_start_that_explains_it() {
+    let rows = [(true, false, true), (false, false, false), (true, true, false)];
+    check_all_rows(rows, |(is_started, is_pc_bootstrap, is_recorded)| {
+        let mut view = fixtures::saved_view(0, 77, &[0]).content().cloned().unwrap();
+        view.bootstrap = is_pc_bootstrap;
+        let mut state = state_with_epochs(&[(1, 0)]);
+        state.bootstrap.progress = BootstrapProgress::new(None, is_started);
+        state.record_view_of_own_start(&view);
+        assert_eq!(state.origin.recorded_view == Some(view.id()), is_recorded, "{is_started} {is_pc_bootstrap}");
+    });
+}

@@ -10,6 +10,7 @@ use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
 
 use super::status_screen::after_failed_ddl;
 use super::*;
+use crate::diagnosis::advice::needs_operator;
 use crate::diagnosis::codes::MemberCode::*;
 use crate::diagnosis::member_finding::describe_ddl_error;
 
@@ -528,8 +529,15 @@ fn removed_member_reports_why_it_left() {
 fn ddl_error_is_explained_if_it_can_occur_on_some_members_only() {
     let rows = [
         (1227, "error 1227: the client lacked a privilege, so check the definers and role grants that it created"),
+        (1100, "error 1100: the session had run LOCK TABLES"),
+        (1317, "error 1317: the statement was interrupted"),
         (1114, "error 1114: a disk is full"),
         (1064, "error 1064"),
     ];
     check_all_rows(rows, |(error, expected)| assert_eq!(describe_ddl_error(error), expected));
+}
+
+#[test]
+fn member_that_was_removed_like_all_reachable_ones_needs_no_operator() {
+    assert!(!needs_operator(&MemberFinding::InconsistentLikeAllReachable { error: None }));
 }

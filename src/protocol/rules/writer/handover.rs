@@ -293,6 +293,19 @@ mod tests {
     }
 
     #[test]
+    fn retry_delay_ends_with_the_reason_or_the_role() {
+        let request = HandoverFacts { awaits_read_only: true, ..writer(&SERVING) };
+        let rows = [(request, false), (writer(&SERVING), true), (HandoverFacts { holds_role: false, ..request }, true)];
+        check_all_rows(rows, |(meanwhile, is_retried)| {
+            let mut tracker = HandoverTracker::default();
+            tracker.on_poll(&request, secs(0));
+            tracker.on_attempt_failed(secs(0));
+            tracker.on_poll(&meanwhile, secs(1));
+            assert_eq!(tracker.on_poll(&request, secs(2)).is_some(), is_retried, "{meanwhile:?}");
+        });
+    }
+
+    #[test]
     fn failed_request_does_not_delay_the_handover_after_a_fault() {
         let (mut tracker, request) =
             (HandoverTracker::default(), HandoverFacts { is_draining: true, ..writer(&SERVING) });

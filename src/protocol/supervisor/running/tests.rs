@@ -11,6 +11,7 @@ use crate::fixtures::{
     down_member, epoch_history, instant_at_secs, non_primary_member, pending_epoch, position_at, primary_member,
     reachable, running, saved_view, state_with_epochs, unreachable_peer,
 };
+use crate::rules::failed_ddl::AbandonedVote;
 use crate::state::{BootstrapProgress, MemberState, PendingJoin};
 use crate::supervisor::activity_text::PendingPostSyncStep;
 use crate::supervisor::event::SupervisorEvent::Tick;
@@ -470,7 +471,10 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
 #[test]
 fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
     let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(RestartReason::NoPrimaryToJoin));
+    let vote = AbandonedVote { peer: "mysql/1".into(), failed_ddl_seqno: None };
+    let in_vote = StopReason::Aborted(RestartReason::CannotMerge(CannotMerge::PeerLeftVote(vote)));
     let rows = [
+        (state_after(Join, [synced_probe(), non_primary_probe()]), &in_vote, 10, (15, false), "waits for a vote"),
         (state_after(Join, [joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
         (state_after(Join, [synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),
         (state_after(Join, [synced_probe(), non_primary_probe()]), &aborted, 10, (100, false), "has served clients"),
@@ -555,6 +559,15 @@ fn startup_evidence_survives_log_rotation() {
         Some(46),
         "an SST gets the longer timeout"
     );
+}
+
+#[test]
+fn reset_keeps_the_progress_count_and_the_logged_component() {
+    let mut watchdog = StartupWatchdog::new(instant_at_secs(0));
+    let sample = StartupSample { logged_primary: Some(true), work_done: 1, ..StartupSample::default() };
+    watchdog.record_sample(sample, instant_at_secs(1));
+    watchdog.reset(instant_at_secs(2));
+    assert_eq!((watchdog.progress_count, watchdog.logged_primary()), (1, Some(true)));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Tests for the writes and aborts while `mariadbd` runs. The timers and watchdogs are tested in `running/tests.rs`.
 
+use galera::node_name::node_name_of;
+
 use super::*;
 use crate::rules::primary_origin::ManualBootstrapSign;
 use crate::state::{AppliedBeforeViewCheckpoint, BootstrapProgress, MemberNameAndInstanceId};
@@ -213,6 +215,20 @@ fn each_loss_of_quorum_is_logged_once() {
         assert!(vm.supervisor.status().detail.contains("no quorum: "));
         vm.probe(synced_wsrep());
     }
+}
+
+#[test]
+fn server_is_stopped_over_an_abandoned_vote_only_if_it_has_voted() {
+    let vote = format!("[Note] WSREP: Member 0({}) initiates vote on 746e46f3:10,0\n", node_name_of("mysql/0"));
+    check_all_rows([(vote, true), (String::new(), false)], |(error_log, is_stopped)| {
+        let mut vm = TestExecutor::non_primary();
+        let own = non_primary_member(0, 9, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
+        let own = own.with_wsrep(|wsrep| (wsrep.ready, wsrep.local_index) = (true, Some(0)));
+        let peers = [1, 2].map(|index| reachable(removed_over_ddl(index, 10, 12))).into();
+        let poll = PollSnapshot { peers, own, disk_space: HostStatus::default(), error_log };
+        let trace = vm.at(60).send(SupervisorEvent::SelfObserved(Box::new(poll)));
+        assert_eq!(vm.supervisor.status().phase == SupervisorPhase::Stopping, is_stopped, "{trace}");
+    });
 }
 
 #[test]

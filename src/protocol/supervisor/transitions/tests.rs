@@ -439,6 +439,34 @@ fn epoch_of_an_inconsistent_member_continues_no_other_members_data() {
 }
 
 #[test]
+fn position_after_failed_ddl_is_exact_only_for_a_request_that_names_the_statement() {
+    let member = removed_over_ddl(0, 40, 46);
+    check_all_rows([(Some(40), true), (Some(41), false), (None, false)], |(failed_ddl_seqno, is_accepted)| {
+        let context = request_context(SupervisorPhase::Fenced, &member.position_status);
+        let request = BootstrapRequest { failed_ddl_seqno, ..bootstrap_request(Some(46), false) };
+        let (mode, inputs) = (RequestedStartMode::Bootstrap, ServerStartInputs::default());
+        let effects = fenced(&member.member_state, false).on_start_request(
+            &context,
+            mode,
+            Some(&request),
+            &inputs,
+            String::new(),
+        );
+        assert_eq!(effects.is_ok(), is_accepted, "{failed_ddl_seqno:?}");
+    });
+}
+
+#[test]
+fn only_an_inconsistent_member_joins_from_the_position_of_the_join_rule() {
+    let rows = [(removed_over_ddl(0, 40, 46).member_state, true), (base_state(), false)];
+    check_all_rows(rows, |(member_state, expected)| {
+        let decision = join_decision(JoinAllowed::Behind { position: position_at(46) });
+        let effects = unfenced(&member_state).on_start_decision(&decision, &ServerStartInputs::default(), &[]);
+        assert_eq!(describe_effects(&member_state, &effects).contains("WriteGrastateUuid"), expected);
+    });
+}
+
+#[test]
 fn stop_request_first_revokes_permission_to_start() {
     let nine = down_member(0, 9).position_status;
     let context = |phase| request_context(phase, &nine);

@@ -1,6 +1,7 @@
 //! Tests for the members that a refusal names, and for members that the operator excludes from a forced bootstrap.
 
 use super::*;
+use crate::rules::bootstrap::analysis::BootstrapAnalysis;
 use crate::rules::bootstrap::details::MemberBlockerOrLoss;
 use crate::rules::bootstrap::evidence::{find_members_missing_from_config, members_with_unresolved_bootstrap_intent};
 use crate::state::{BootstrapIntent, BootstrapProgress, MemberNameAndInstanceId};
@@ -44,7 +45,8 @@ fn ddl_that_failed_everywhere_bootstraps_the_highest_position_only_if_every_memb
     let removed = |index, seqno| reachable(removed_over_ddl(index, 40, seqno));
     let proof = prove_unfenced(&[removed(0, 40), removed(1, 46), removed(2, 40)]).unwrap();
     assert_eq!((proof.member(), proof.position()), ("mysql/1", Some(position_at(46))));
-    assert_eq!(BootstrapRequest::from_proof(&proof, Uuid::from_u128(9)).unwrap().failed_ddl_seqno, Some(40));
+    let request = BootstrapRequest::from_proof(&proof, Uuid::from_u128(9)).unwrap();
+    assert_eq!(request.build_epoch("mysql/1", proof.epoch_history(), "galera").0.failed_ddl_seqno, Some(40));
     assert!(prove_unfenced(&[removed(0, 40), removed(1, 46), unreachable_peer(2)]).is_err());
     assert!(prove_unfenced(&[removed(0, 40), removed(1, 46), reachable(down_member(2, 40))]).is_err());
     assert!(prove_fenced(&[removed(0, 40), removed(1, 46), removed(2, 40)]).is_err());
@@ -247,5 +249,16 @@ fn forced_bootstrap_extends_a_peers_history_unless_its_data_has_diverged_from_it
     check_all_rows([(5, later), (9, own)], |(seqno, expected)| {
         let proof = force_alone(down_member(0, seqno), down_member(1, 7).with_member_state(state_with_epochs(later)));
         assert_eq!(*proof.epoch_history(), epoch_history(expected), "{seqno}");
+    });
+}
+
+#[test]
+fn ddl_may_have_succeeded_on_a_member_that_is_no_longer_configured() {
+    let cluster = cluster_of_size(3);
+    check_all_rows([(3, Some(40)), (4, None)], |(former_size, expected)| {
+        let removed = |index| reachable(removed_over_ddl(index, 40, 40).with_configured_cluster_size(former_size));
+        let peers = [0, 1, 2].map(removed);
+        let evidence = BootstrapEvidence::new(&cluster, &peers, FenceCheck::AssumeFenced);
+        assert_eq!(BootstrapAnalysis::from_evidence(&evidence).unwrap().failed_ddl_seqno, expected);
     });
 }

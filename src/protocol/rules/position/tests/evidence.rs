@@ -282,3 +282,14 @@ fn start_position_is_discarded_once_the_server_may_have_committed() {
         assert_eq!(discard_outdated_start_position(member).position_status.position().is_some(), is_kept, "{case}");
     });
 }
+
+#[test]
+fn record_of_failed_ddl_does_not_describe_replaced_data() {
+    let member = crate::fixtures::removed_over_ddl(0, 40, 40);
+    let rows = [(false, DataSuspicion::Inconsistent), (true, DataSuspicion::DatadirReplaced)];
+    check_all_rows(rows, |(datadir_replaced, expected)| {
+        let last_run = LastRunEvidence { datadir_replaced, ..LastRunEvidence::default() };
+        let result = position_from_files(&member.disk, &member.member_state, &last_run);
+        assert_eq!(result, PositionOrRecoveryNeeded::NeedsRecovery(expected));
+    });
+}

@@ -72,14 +72,15 @@ impl SecretMasker {
         out
     }
 
-    /// Masks the values of JSON fields with secret names, and any secrets within the other strings.
+    /// Masks the values of JSON fields with secret names, any secrets within the other strings, and known
+    /// secrets within the names.
     pub fn mask_json(&self, value: Value) -> Value {
         match value {
             Value::Object(members) => members
                 .into_iter()
                 .map(|(name, inner)| {
                     let masked = if is_secret_name(&name) { mask_whole_value(inner) } else { self.mask_json(inner) };
-                    (name, masked)
+                    (self.mask_known_secrets(&name), masked)
                 })
                 .collect(),
             Value::Array(items) => items.into_iter().map(|item| self.mask_json(item)).collect(),
@@ -357,6 +358,13 @@ mod tests {
         let value = serde_json::json!({"agents": {"password": "p", "port": 1, "tls": {"private_key": ["k"], "ca": "/x"}}, "users": [{"name": "a", "password": "q"}], "message": "password=z", "auth": null});
         let expected = serde_json::json!({"agents": {"password": MASK, "port": 1, "tls": {"private_key": MASK, "ca": "/x"}}, "users": [{"name": "a", "password": MASK}], "message": "password=(masked)", "auth": null});
         assert_eq!(SecretMasker::default().mask_json(value), expected);
+    }
+
+    #[test]
+    fn known_secret_is_masked_in_a_json_field_name() {
+        let masked =
+            SecretMasker::from_secrets(["hunter2-xyz"].into_iter()).mask_json(serde_json::json!({"hunter2-xyz": 1}));
+        assert_eq!(masked, serde_json::json!({MASK: 1}));
     }
 
     #[test]

@@ -86,7 +86,7 @@ module Release
       check.needs = { 'micromamba' => 'command -v micromamba' }
       check.versions = "#{debian.chomp} | sed 's/$/, and its MariaDB 11.8/'"
     end,
-    on_debian.call('update', "ci/test update #{update_from}")
+    on_debian.call('update', "ci/test update #{update_from}", labs: 1)
       .tap { |check| check.needs = { "the commit #{update_from}" => "git cat-file -e #{update_from}" } },
     Check.new(name: 'model', command: 'ci/test model 300', inputs: sources, counts: model_counts, versions: rust),
     Check.new(name: 'mutants', command: "ci/test mutants --since #{mutated_at}", inputs: with_samples, versions: rust,

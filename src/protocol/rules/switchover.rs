@@ -1,6 +1,7 @@
 //! Rules for planned moves of the writer role: whether a member can take over, and which one should.
 
 use std::cmp::Reverse;
+use std::fmt;
 
 use galera::wsrep::WsrepStatus;
 
@@ -38,13 +39,24 @@ pub enum SwitchoverRefused {
 }
 
 /// A table for which a member would give the application wrong rows, or none, if it became the writer.
-#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
-#[displaydoc("{table} is missing or has other columns on {member} than on {baseline}")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OtherColumns {
     table: String,
     pub member: String,
     /// The reference of the difference or, if that is unknown, the writer.
     baseline: String,
+    /// False if the columns differ between other members, and this one may have either, because it was joining or down.
+    is_compared: bool,
+}
+
+impl fmt::Display for OtherColumns {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let OtherColumns { table, member, baseline, is_compared } = self;
+        match is_compared {
+            true => write!(f, "{table} is missing or has other columns on {member} than on {baseline}"),
+            false => write!(f, "{table} differs between members, and has not been compared on {member} yet"),
+        }
+    }
 }
 
 impl OtherColumns {
@@ -54,14 +66,22 @@ impl OtherColumns {
     /// Returns such a table of `successor`, if it or the `writer` knows of one.
     pub fn find(successor: &Observation, writer: &Observation) -> Option<OtherColumns> {
         let member = &successor.member.name;
-        let mut differences = writer.consistency.differences.iter().chain(&successor.consistency.differences);
-        differences.find_map(|difference| {
+        let differences = || writer.consistency.differences.iter().chain(&successor.consistency.differences);
+        differences().find_map(|difference| {
             let baseline = difference.reference.as_ref().unwrap_or(&writer.member.name);
-            difference.has_other_columns(member, baseline).then(|| OtherColumns {
+            let is_same_definition = |it: &&Difference| (it.kind, &it.object) == (difference.kind, &difference.object);
+            let is_compared =
+                differences().filter(is_same_definition).any(|it| it.members().any(|name| name == member));
+            let is_obstacle = match is_compared {
+                true => difference.has_other_columns(member, baseline),
+                false => difference.members().any(|other| difference.has_other_columns(other, baseline)),
+            };
+            is_obstacle.then(|| OtherColumns {
                 // Clients choose the names of tables, so one could contain terminal escape sequences.
                 table: difference.object.replace(char::is_control, "?"),
                 member: member.clone(),
                 baseline: baseline.clone(),
+                is_compared,
             })
         })
     }
@@ -191,6 +211,7 @@ mod tests {
         column_difference, down_member, members_with_difference, primary_member, reachable, unreachable_peer,
         writer_status,
     };
+    use crate::types::consistency::DifferenceKind;
     use crate::types::writer::WriterStatus;
 
     fn healthy_peer(n: u32) -> PeerStatus {
@@ -235,6 +256,28 @@ mod tests {
             assert_eq!(chosen.clone().ok(), expected, "{case}");
             assert!(matches!(chosen, Ok(_) | Err(SwitchoverRefused::OtherColumns(_))), "{case}");
             assert!(check_switchover_target("mysql/1", &peers).is_ok(), "{case}");
+        });
+    }
+
+    // Found by chaos seed 110 of `--transactions`.
+    #[test]
+    fn role_does_not_move_to_a_member_whose_columns_are_not_known_yet() {
+        let without_third = column_difference(&[&[0], &[1]], None);
+        let other_index = Difference { column_groups: vec![without_third.groups.concat()], ..without_third.clone() };
+        let with_third = column_difference(&[&[0, 2], &[1]], None);
+        let other_table = Difference { object: "table shop.items".into(), ..with_third.clone() };
+        let other_kind = Difference { kind: DifferenceKind::Rows, column_groups: Vec::new(), ..with_third.clone() };
+        let rows = [
+            (&without_third, vec![other_kind], false, "only its rows were compared"),
+            (&without_third, vec![], false, "it was joining during the comparison"),
+            (&without_third, vec![other_table], false, "it knows only of another table"),
+            (&without_third, vec![with_third], true, "it has compared itself since"),
+            (&other_index, vec![], true, "the columns are equal"),
+        ];
+        check_all_rows(rows, |(difference, own_differences, is_allowed, case)| {
+            let [writer, _, third] = members_with_difference(0, difference);
+            let peers = [reachable(third.with(|o| o.consistency.differences = own_differences))];
+            assert_eq!(find_required_successor(&writer, &peers).is_ok(), is_allowed, "{case}");
         });
     }
 

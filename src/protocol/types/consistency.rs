@@ -127,6 +127,11 @@ pub struct DataCheckSummary {
 }
 
 impl Difference {
+    /// Returns the members that were compared.
+    pub fn members(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().flatten().map(String::as_str)
+    }
+
     /// Returns the group that has more than half of the compared members. The majority does not necessarily have the
     /// correct data.
     pub fn majority(&self) -> Option<&[String]> {

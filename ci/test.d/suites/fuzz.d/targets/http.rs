@@ -4,6 +4,7 @@
 #![no_main]
 
 use std::collections::VecDeque;
+use std::io::Read;
 use std::net::TcpStream;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -40,12 +41,20 @@ fuzz_target!(|data: &[u8]| -> Corpus {
         }
         _ => return Corpus::Reject,
     }
-    assert!(matches!(agent::status_code(&request_health()), Some(200 | 503)), "the agent stopped serving");
+    let health = request_health();
+    let status = health.as_deref().ok().and_then(agent::status_code);
+    assert!(matches!(status, Some(200 | 503)), "the agent stopped serving: {status:?}, {:?}", health.err());
     Corpus::Keep
 });
 
-fn request_health() -> Vec<u8> {
-    agent::read_response(agent::send(&agent::build_request(b"GET /", false), false))
+/// Keeps the write side open, because the agent drops a request whose client has closed it. On a busy machine,
+/// `agent::read_response` would close it before the answer.
+fn request_health() -> std::io::Result<Vec<u8>> {
+    let mut stream = agent::send(&agent::build_request(b"GET /\nconnection: close", false), false);
+    stream.set_read_timeout(Some(agent::MAX_CONNECTION_TIME))?;
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response)?;
+    Ok(response)
 }
 
 /// Without a database the member is unhealthy, so no unauthenticated request may return 2xx.
@@ -66,7 +75,7 @@ fn check_idle_timeout(bytes: &[u8]) {
     {
         let _ = stream.set_nonblocking(true);
         let mut response = Vec::new();
-        let read = std::io::Read::read_to_end(&mut &stream, &mut response);
+        let read = (&stream).read_to_end(&mut response);
         let is_open = read.is_err_and(|e| e.kind() == std::io::ErrorKind::WouldBlock);
         assert!(!is_open, "an idle connection outlived its timeout");
     }

@@ -10,11 +10,11 @@ module Release
   schedules = { 'schedules' => /^seed \d+: ok/ }
 
   # Inputs. A change to this file counts only for the checks whose command it changes.
-  scripts = %r{\A(ci/(?!release\.d/(checks|qualif))|\.rspec)}
+  scripts = %r{\A(ci/(?!release\.d/(checks|qualif)|test\.d/suites/(fuzz|mutants))|\.rspec)}
   sources = [scripts, %r{\A(Cargo\.|src/|config/|packages/)}]
   in_labs = [*sources, %r{\A(jobs|templates)/}, %r{\Aspec/(?!jobs/.*_spec\.rb|packages/|cluster/\w+_spec\.rb)}]
   with_specs = [*in_labs, %r{\Aspec/cluster/}]
-  with_samples = [*sources, %r{\A(spec/(golden|frozen)/|docs/.*\.json)}]
+  with_samples = [*sources, %r{\A(ci/test\.d/suites/|spec/(golden|frozen)/|docs/.*\.json)}]
   everything = [/./]
 
   rust = 'rustc --version | cut -d " " -f 1,2'

@@ -277,7 +277,9 @@ mod tests {
         check_all_rows(rows, |(difference, own_differences, is_allowed, case)| {
             let [writer, _, third] = members_with_difference(0, difference);
             let peers = [reachable(third.with(|o| o.consistency.differences = own_differences))];
-            assert_eq!(find_required_successor(&writer, &peers).is_ok(), is_allowed, "{case}");
+            let obstacle = find_required_successor(&writer, &peers).err().map(|it| it.to_string());
+            let expected = "table shop.orders differs between members, and has not been compared on mysql/2 yet";
+            assert_eq!(obstacle.as_deref(), (!is_allowed).then_some(expected), "{case}");
         });
     }
 

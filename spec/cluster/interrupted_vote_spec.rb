@@ -128,6 +128,42 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
     ClusterSpec.with_lab(self, 'unvoted', ops: ClusterSpec::DEFAULT, properties: properties)
     include_examples 'an unfinished vote'
 
+    # An eviction closes the group layer, as does a failure to form a view, which no fault causes reliably.
+    def evict_during_vote(voter)
+      logs = server_logs([voter])
+      uuid = wsrep(voter, 'gcomm_uuid')
+      others = lab.members - [voter]
+      run_during_fault(['ALTER TABLE ledger.orders ADD UNIQUE (price)'], held: others,
+                       links: [others]) do |cut, release|
+        wait_for_log(logs, 'Waiting for more votes')
+        expect(lab.sql(writer, "SET GLOBAL wsrep_provider_options='evs.evict=#{uuid}'")).to be_ok
+        wait_for_log(logs, 'backend must be restarted')
+        yield cut, release
+      end
+    end
+
+    it 'restarts a voter whose connection Galera has closed, while the others continue' do
+      voter = standbys.last
+      decisions = Lab::LogTail.new(lab.vm(voter), Lab::LogTail::SUPERVISOR)
+      evict_during_vote(voter) { |_, release| release.call }
+      wait('the restart') { decisions.read.include?('Galera has closed its connection') }
+      wait_healthy(limit: 200)
+      expect_identical_orders
+    end
+
+    it 'recovers if Galera has closed the connection of a voter, and removes the others (chaos seed 3 of --votes)' do
+      logs = server_logs(lab.members - [standbys.last])
+      evict_during_vote(standbys.last) do |cut, release|
+        cut.call
+        wait_for_log(logs, 'New COMPONENT: primary = no')
+        release.call
+        wait('the removal') { member_state(writer).dig('data', 'inconsistency') }
+      end
+      wait_healthy(limit: 200)
+      expect(member_state(0)['epoch_history'].last).to include('failed_ddl_seqno' => be_positive)
+      expect_identical_orders
+    end
+
     it 'keeps the role on the only member with its columns, and trusts that member after a failover' do
       miss_vote(nodes.combination(2).to_a, isolated: lab.members)
       expect([error_of(insert), current_writer]).to eq([nil, writer])

@@ -10,6 +10,7 @@ pub fn synced_wsrep_status(state_uuid: &str, seqno: u64) -> WsrepStatus {
         ("wsrep_cluster_state_uuid", state_uuid),
         ("wsrep_local_state_uuid", state_uuid),
         ("wsrep_cluster_size", "3"),
+        ("wsrep_cluster_weight", "3"),
         ("wsrep_cluster_conf_id", "3"),
         ("wsrep_local_state", "4"),
         ("wsrep_local_state_comment", "Synced"),
@@ -21,5 +22,6 @@ pub fn synced_wsrep_status(state_uuid: &str, seqno: u64) -> WsrepStatus {
     .into_iter()
     .map(|(k, v)| (k.to_owned(), v.to_owned()))
     .collect();
-    WsrepStatus::from_rows(&rows, false).unwrap()
+    // Tests change the size, and a greater weight would be a custom one.
+    WsrepStatus { cluster_weight: None, ..WsrepStatus::from_rows(&rows, false).unwrap() }
 }

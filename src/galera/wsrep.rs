@@ -90,7 +90,7 @@ pub struct WsrepStatus {
     pub evs_delayed: String,
     /// Comma-separated UUIDs of evicted members.
     pub evs_evict_list: String,
-    /// Sum of the quorum weights of the component's members.
+    /// Sum of the quorum weights of the component's members; `None` if the group layer has closed.
     pub cluster_weight: Option<u64>,
     /// The provider options among `pc.ignore_sb` and `pc.ignore_quorum` that are enabled.
     pub quorum_override_options: Vec<String>,
@@ -108,12 +108,17 @@ impl WsrepStatus {
         let comment = text("wsrep_local_state_comment");
         // The server learns of a new view from the queue of write sets. While that is blocked, for example by a vote
         // that can no longer finish, SQL reports Primary, Synced and the old size. The weight comes from the group
-        // layer, and is 0 as soon as quorum is lost.
-        let has_stale_view =
-            text("wsrep_cluster_status").eq_ignore_ascii_case("primary") && text("wsrep_cluster_weight") == "0";
+        // layer, and is 0 as soon as quorum is lost. Once that layer has closed, Galera omits the weight from its
+        // status (`gcs_get_status` in `gcs/src/gcs.cpp`).
+        let has_no_weight = match rows.get("wsrep_cluster_weight") {
+            Some(weight) => weight == "0",
+            None => rows.contains_key("wsrep_local_state"),
+        };
+        let has_stale_view = text("wsrep_cluster_status").eq_ignore_ascii_case("primary") && has_no_weight;
         Some(WsrepStatus {
             cluster_status: match rows.get("wsrep_cluster_status")?.to_ascii_lowercase().as_str() {
                 "primary" if !has_stale_view => WsrepClusterStatus::Primary,
+                "primary" if comment == "Inconsistent" => WsrepClusterStatus::Disconnected,
                 "primary" | "non-primary" => WsrepClusterStatus::NonPrimary,
                 _ => WsrepClusterStatus::Disconnected,
             },
@@ -176,6 +181,12 @@ impl WsrepStatus {
     pub fn is_behind_loss_of_quorum(&self) -> bool {
         let is_applying = self.ready && self.local_index.is_some();
         self.cluster_status == WsrepClusterStatus::NonPrimary && is_applying && !self.is_self_isolated
+    }
+
+    /// Returns whether the server is [behind a loss of quorum](Self::is_behind_loss_of_quorum) that is final: Galera has
+    /// closed its group layer, for example after it failed to form a view, or after an eviction.
+    pub fn is_behind_closed_group(&self) -> bool {
+        self.is_behind_loss_of_quorum() && self.cluster_weight.is_none()
     }
 
     /// Returns whether a member of this primary component has more than one vote (`pc.weight`).
@@ -338,6 +349,22 @@ mod tests {
     }
 
     #[test]
+    fn primary_status_is_stale_once_the_group_layer_has_closed() {
+        let applying = [("wsrep_local_state", "4"), ("wsrep_ready", "ON"), ("wsrep_local_index", "0")];
+        let rows = [
+            (None, (WsrepClusterStatus::NonPrimary, true)),
+            (Some(("wsrep_cluster_weight", "0")), (WsrepClusterStatus::NonPrimary, false)),
+            (Some(("wsrep_cluster_weight", "3")), (WsrepClusterStatus::Primary, false)),
+            (Some(("wsrep_local_state_comment", "Inconsistent")), (WsrepClusterStatus::Disconnected, false)),
+        ];
+        for (row, expected) in rows {
+            let wsrep = parse_status("Primary", &[&applying, row.as_slice()].concat());
+            assert_eq!((wsrep.cluster_status, wsrep.is_behind_closed_group()), expected, "{row:?}");
+        }
+        assert!(parse_status("Primary", &[]).is_primary(), "without any of Galera's rows, the weight shows nothing");
+    }
+
+    #[test]
     fn server_without_galera_has_no_status() {
         assert_eq!(WsrepStatus::from_rows(&BTreeMap::new(), false), None);
     }
@@ -390,7 +417,9 @@ mod tests {
             ("Disconnected", "5", "Inconsistent", (Disconnected, Inconsistent, 0)),
         ];
         check_all_rows(rows, |(status, number, comment, expected)| {
-            let found = parse_status(status, &[("wsrep_local_state", number), ("wsrep_local_state_comment", comment)]);
+            let rows =
+                [("wsrep_local_state", number), ("wsrep_local_state_comment", comment), ("wsrep_cluster_weight", "3")];
+            let found = parse_status(status, &rows);
             assert_eq!((found.cluster_status, found.local_state, found.local_state_number()), expected);
         });
     }

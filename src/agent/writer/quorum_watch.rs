@@ -1,8 +1,8 @@
 //! Notices that the writer has lost quorum while its appliers are blocked.
 //!
 //! The server rejects queries only once it has applied the new view, which waits behind any DDL statement or lock.
-//! `wsrep_cluster_weight` comes from the group layer, and is 0 at once. Reading it can hang with the disk, so the writer
-//! thread does not do it.
+//! `wsrep_cluster_weight` comes from the group layer, and is 0 at once, or missing if that layer has closed. Reading it
+//! can hang with the disk, so the writer thread does not do it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,5 +46,5 @@ fn has_no_weight(agent: &AgentState, kept: &mut Option<Conn>) -> mysql::Result<b
     let mut connection = kept.take().map_or_else(connect, Ok)?;
     let rows = sql::query_name_value_pairs(&mut connection, "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_weight'")?;
     *kept = Some(connection);
-    Ok(rows.iter().any(|(_, weight)| weight == "0"))
+    Ok(rows.iter().all(|(_, weight)| weight == "0"))
 }

@@ -13,6 +13,7 @@
 
 use galera::position::Position;
 
+use super::primary_component::PrimaryComponent;
 use crate::state::{MemberState, StateIntegrity};
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{Observation, PeerStatus};
@@ -66,6 +67,13 @@ pub fn find_abandoned_vote(own: &Observation, others: &[PeerStatus]) -> Option<A
     let has_failed = |peer: &&Observation| peer.member_state.data.failed_ddl().is_some_and(|ddl| ddl.seqno == seqno);
     let failed_ddl_seqno = removed.iter().any(has_failed).then_some(seqno);
     Some(AbandonedVote { peer: removed.first()?.member.name.clone(), failed_ddl_seqno })
+}
+
+/// Returns whether `primary` has finished the write set on which the running server of `own` may be voting, and that
+/// server can never learn the result. Until then, the vote may still be [abandoned](find_abandoned_vote).
+pub fn has_missed_vote_result(own: &Observation, primary: &PrimaryComponent) -> bool {
+    let wsrep = own.wsrep.as_ref().filter(|wsrep| wsrep.is_behind_closed_group());
+    wsrep.and_then(|wsrep| wsrep.last_committed).is_some_and(|seqno| seqno < primary.max_seqno)
 }
 
 /// Returns the position of a member that was removed over a statement, if the next epoch in `cluster` records that the

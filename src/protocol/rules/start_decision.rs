@@ -39,7 +39,7 @@ use galera::release_series::ReleaseSeries;
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
 use super::donor_selection::{BlockedDonors, DonorSelection, select_donors, series_required_by_donors};
-use super::failed_ddl::{AbandonedVote, find_abandoned_vote};
+use super::failed_ddl::{AbandonedVote, find_abandoned_vote, has_missed_vote_result};
 use super::full_disks::find_donors_blocked_by_full_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
@@ -396,7 +396,7 @@ fn decide_start_ignoring_maintenance(
     match decide_without_primary(cluster, auto_recovery, me, own, others) {
         NonPrimaryDecision::Bootstrap(proof) => StartDecision::Coordinate(proof),
         // A restart applies only to a running server, and this member is stopped.
-        NonPrimaryDecision::Restart(CannotMerge::PrimaryInNewGroup(members)) => {
+        NonPrimaryDecision::Restart(CannotMerge::PrimaryInNewGroup(members) | CannotMerge::GroupClosed(members)) => {
             StartDecision::Wait(WaitReason::AwaitingMerge(members))
         }
         NonPrimaryDecision::Restart(CannotMerge::PeerLeftVote(AbandonedVote { peer, .. })) => {
@@ -436,8 +436,17 @@ pub enum NonPrimaryDecision {
 pub enum CannotMerge {
     /// These members formed a primary component under a new group name, which Galera will not let this process join.
     PrimaryInNewGroup(Vec<String>),
-    /// The supervisor acts on this only if the server has voted, and is not still running the statement.
+    /// These members have continued, and Galera has closed this server's connection to them.
+    GroupClosed(Vec<String>),
     PeerLeftVote(AbandonedVote),
+}
+
+impl CannotMerge {
+    /// Returns whether the restart is for a server that waits for votes. One that is still running its statement leaves
+    /// by itself afterwards.
+    pub fn ends_wait_for_votes(&self) -> bool {
+        !matches!(self, CannotMerge::PrimaryInNewGroup(_))
+    }
 }
 
 impl fmt::Display for CannotMerge {
@@ -446,6 +455,9 @@ impl fmt::Display for CannotMerge {
             CannotMerge::PrimaryInNewGroup(members) => {
                 let members = format_names(members);
                 write!(f, "{members} formed a primary component without this member, under a new group name")
+            }
+            CannotMerge::GroupClosed(members) => {
+                write!(f, "a vote cannot finish, because Galera has closed its connection to {}", format_names(members))
             }
             CannotMerge::PeerLeftVote(AbandonedVote { peer, .. }) => {
                 write!(f, "the vote on a failed DDL statement cannot finish, because {peer} has left it")
@@ -519,6 +531,9 @@ fn decide_without_primary_ignoring_maintenance(
                 && primary.epochs.group_name() != own.member_state.epoch_history.group_name() =>
         {
             return NonPrimaryDecision::Restart(CannotMerge::PrimaryInNewGroup(primary.members));
+        }
+        BootstrapPlan::PrimaryExists { primary, .. } if has_missed_vote_result(own, &primary) => {
+            return NonPrimaryDecision::Restart(CannotMerge::GroupClosed(primary.members));
         }
         // Only a running member gets here: for a stopped one, `decide_start` has already handled a primary component.
         BootstrapPlan::Healthy(primary) | BootstrapPlan::PrimaryExists { primary, .. } => {

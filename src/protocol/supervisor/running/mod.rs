@@ -36,7 +36,7 @@ use super::task_timer::RecurringTaskTimer;
 use super::transitions::{PcRecoveryBaseline, ServerProbeResult, StartOptions};
 use super::{FAST_POLL_INTERVAL, POLL_INTERVAL, Supervisor, SupervisorStage};
 use crate::log_event::LogEvent;
-use crate::rules::start_decision::{CannotMerge, NonPrimaryDecision, decide_without_primary};
+use crate::rules::start_decision::{NonPrimaryDecision, decide_without_primary};
 use crate::state::MemberState;
 use crate::types::observation::{SqlProbe, StartMode};
 use crate::types::position_status::UnknownPositionDetail;
@@ -368,9 +368,8 @@ impl Supervisor {
             server.non_primary_wait_reason = Some(reason);
             self.log(LogEvent::new(wait_level(wait), "recovery.waiting", &[("reason", &summarize_wait(wait))]));
         }
-        // A server that has not voted is only slower than its peer. It leaves by itself once its statement has ended.
         let node_name = node_name_of(&self.settings.local_member.name);
-        let is_vote_abandoned = matches!(decision, NonPrimaryDecision::Restart(CannotMerge::PeerLeftVote(_)));
+        let is_vote_abandoned = matches!(&decision, NonPrimaryDecision::Restart(why) if why.ends_wait_for_votes());
         if is_vote_abandoned && !is_waiting_for_votes(&poll.error_log, &node_name) {
             return;
         }

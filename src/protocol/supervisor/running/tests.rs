@@ -12,6 +12,7 @@ use crate::fixtures::{
     reachable, running, saved_view, state_with_epochs, unreachable_peer,
 };
 use crate::rules::failed_ddl::AbandonedVote;
+use crate::rules::start_decision::CannotMerge;
 use crate::state::{BootstrapProgress, MemberState, PendingJoin};
 use crate::supervisor::activity_text::PendingPostSyncStep;
 use crate::supervisor::event::SupervisorEvent::Tick;
@@ -473,7 +474,9 @@ fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
     let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(RestartReason::NoPrimaryToJoin));
     let vote = AbandonedVote { peer: "mysql/1".into(), failed_ddl_seqno: None };
     let in_vote = StopReason::Aborted(RestartReason::CannotMerge(CannotMerge::PeerLeftVote(vote)));
+    let left_behind = StopReason::Aborted(RestartReason::CannotMerge(CannotMerge::PrimaryInNewGroup(Vec::new())));
     let rows = [
+        (state_after(Join, [synced_probe(), non_primary_probe()]), &left_behind, 10, (100, false), "is in no vote"),
         (state_after(Join, [synced_probe(), non_primary_probe()]), &in_vote, 10, (15, false), "waits for a vote"),
         (state_after(Join, [joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
         (state_after(Join, [synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),

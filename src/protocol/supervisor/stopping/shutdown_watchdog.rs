@@ -4,7 +4,6 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use crate::rules::start_decision::CannotMerge;
 use crate::supervisor::running::RunningServer;
 use crate::supervisor::running::startup_watchdog::RestartReason;
 use crate::supervisor::transitions::stop::StopReason;
@@ -60,7 +59,7 @@ impl RunningServer {
         // SIGTERM is sent even to a process that may ignore it, so that the peers notice the leave at once.
         let waits_briefly = match reason {
             // A shutdown does not end the wait for a vote.
-            StopReason::Aborted(RestartReason::CannotMerge(CannotMerge::PeerLeftVote(_))) => true,
+            StopReason::Aborted(RestartReason::CannotMerge(why)) if why.ends_wait_for_votes() => true,
             StopReason::Aborted(_) => self.may_ignore_sigterm(),
             _ => false,
         };

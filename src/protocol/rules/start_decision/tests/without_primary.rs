@@ -110,7 +110,7 @@ fn non_primary_server_restarts_only_if_group_name_changed() {
 /// Returns a running member at seqno 9 that lost quorum a minute ago.
 fn survivor(index: u32, is_applying: bool) -> Observation {
     let member = non_primary_member(index, 9, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
-    member.with_wsrep(|w| (w.ready, w.local_index) = (is_applying, Some(0)))
+    member.with_wsrep(|w| (w.ready, w.local_index, w.cluster_weight) = (is_applying, Some(0), Some(0)))
 }
 
 #[test]
@@ -129,6 +129,30 @@ fn server_is_stopped_if_a_peer_has_left_the_vote_that_it_waits_for() {
     check_all_rows(rows, |(own, others, restarts, case)| {
         let actual = decide_without_primary(&cluster_of_size(3), AutoRecovery::Provable, &member(0), &own, &others);
         assert_eq!(matches!(actual, NonPrimaryDecision::Restart(_)), restarts, "{case}: {actual:?}");
+    });
+}
+
+// Found by chaos seed 3 of `--votes`.
+#[test]
+fn server_is_stopped_if_galera_has_closed_its_connection_during_a_vote() {
+    let closed = |is_applying| survivor(0, is_applying).with_wsrep(|w| w.cluster_weight = None);
+    let primary = |seqno| [1, 2].map(|index| reachable(primary_member(index, seqno, &[1, 2])));
+    let removed = [1, 2].map(|index| reachable(removed_over_ddl(index, 10, 12)));
+    let rows = [
+        (closed(true), primary(10), Some("closed its connection to mysql/1, mysql/2"), "the others continue"),
+        (closed(true), primary(9), None, "the others may still be removed"),
+        (closed(true), removed, Some("mysql/1 has left it"), "the others were removed"),
+        (survivor(0, true), primary(10), None, "it learns the result once it reconnects"),
+        (closed(false), primary(10), None, "it is about to report Disconnected"),
+    ];
+    check_all_rows(rows, |(own, others, expected, case)| {
+        match decide_without_primary(&cluster_of_size(3), AutoRecovery::Provable, &member(0), &own, &others) {
+            NonPrimaryDecision::Restart(why) => {
+                assert!(why.ends_wait_for_votes(), "{case}");
+                assert!(expected.is_some_and(|text| why.to_string().ends_with(text)), "{case}: {why}");
+            }
+            other => assert_eq!(expected, None, "{case}: {other:?}"),
+        }
     });
 }
 

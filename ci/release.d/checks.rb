@@ -102,7 +102,7 @@ module Release
               inputs: [*with_specs, %r{\Aspec/packages/}], versions: compiled.call('10.11')),
     *servers.flat_map do |series, server|
       parts = { 'gate' => 'ci/test --clusters',
-                'patches' => 'ci/test --only differences parallel_appliers compiled_packages' }
+                'patches' => 'ci/test --only differences parallel_appliers state_exchange compiled_packages' }
       # The differences are the replay's reduced cases.
       parts['replay'] = 'ci/test replay' if series == '10.11'
       parts.map do |part, command|

@@ -84,6 +84,9 @@ RSpec.describe 'the single writer', type: :cluster do
       false
     end
     expect(connect('proxy/0').query('SELECT COUNT(*) FROM ledger.blobs')).to eq([[is_acknowledged ? '0' : '6']])
+    wait('the agents to notice the space') { lab.members.none? { |member| observation(member)['write_stall'] } }
+    # A writer refuses writes until its next poll of the peers, which can take ten seconds.
+    sleep 11
     wait('writes to resume') { open_members.one? }
     expect(read_after_switchover('SELECT COUNT(*) FROM ledger.blobs')).to eq([[is_acknowledged ? '0' : '6']])
   end

@@ -78,7 +78,6 @@ jobs:
         - -euc
         - |
           ci/setup all
-          rustup toolchain install nightly --profile minimal
           cargo install --locked cargo-fuzz cargo-mutants
           ci/release unpack ../blobstore/blobstore.tar blobs
           ci/release deny

@@ -92,8 +92,7 @@ module Release
     Check.new(name: 'mutants', command: "ci/test mutants --since #{mutated_at}", inputs: with_samples, versions: rust,
               counts: { 'mutants' => /^(\d+) mutants: / }, needs: { 'cargo-mutants' => 'command -v cargo-mutants' }),
     Check.new(name: 'fuzz', command: 'ci/test fuzz 2', counts: { 'executions' => / (\d+) executions/ },
-              inputs: with_samples, versions: rust.sub('rustc', 'rustc +nightly'),
-              needs: { 'cargo-fuzz' => 'command -v cargo-fuzz', 'nightly Rust' => 'cargo +nightly --version' }),
+              inputs: with_samples, versions: rust, needs: { 'cargo-fuzz' => 'command -v cargo-fuzz' }),
     *packages.map do |name|
       Check.new(name: "compile/#{name}", command: compile.call(name), inputs: sources,
                 versions: servers.key(name)&.then(&compiled))

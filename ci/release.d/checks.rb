@@ -99,16 +99,17 @@ module Release
     end,
     Check.new(name: 'packages', command: "#{compile.call(*packages)}; ci/test packages", counts: examples,
               inputs: [*with_specs, %r{\Aspec/packages/}], versions: compiled.call('10.11')),
-    *servers.flat_map do |series, server|
+    *servers.keys.flat_map do |series|
       parts = { 'gate' => 'ci/test --clusters',
                 'patches' => 'ci/test --only differences parallel_appliers state_exchange compiled_packages' }
       # The differences are the replay's reduced cases.
       parts['replay'] = 'ci/test replay' if series == '10.11'
+      # A deployment of 11.8 has the package of 10.11 too.
+      deployed = packages - (series == '10.11' ? ['mariadb-11-8'] : [])
       parts.map do |part, command|
         Check.new(name: "compiled-#{series}/#{part}", inputs: with_specs, versions: compiled.call(series),
                   counts: examples.merge('replayed tests' => /: (\d+) of \d+ tests replayed/),
-                  command: "#{compile.call(*packages - servers.values, server)}; " \
-                           "LAB_SERIES=#{series} LAB_COMPILED=1 #{command}")
+                  command: "#{compile.call(*deployed)}; LAB_SERIES=#{series} LAB_COMPILED=1 #{command}")
       end
     end,
     Check.new(name: 'tarball', command: 'ci/release target/qualify/mariadb-galera.tgz',

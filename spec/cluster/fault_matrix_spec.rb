@@ -141,6 +141,10 @@ RSpec.describe 'the fault matrix', type: :cluster do
         rows(writer, "SET binlog_row_image = MINIMAL; UPDATE ledger.undone SET v = REPEAT('#{n % 10}', 7000)")
         sleep 0.3
       end
+      # The status spares a transaction that was younger at the agent's last measurement.
+      wait('the agent to see an old transaction') do
+        monitoring(standby).dig('host', 'disk_usage', 'oldest_transaction', 'age_secs').to_i >= 30
+      end
       faults.little_space([standby], free_mib: 20, &checks)
       expect { report.query('SELECT 1') }.to raise_error(Lab::Connection::Lost)
     end

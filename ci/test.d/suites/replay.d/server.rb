@@ -41,7 +41,7 @@ module Replay
       FileUtils.rm_rf(data_dir).then { FileUtils.cp_r(from, data_dir) } if from
       # The server finds its SST script by PATH.
       @pid = Process.spawn({ 'PATH' => "#{__dir__}:#{ENV.fetch('PATH')}" }, 'setpriv', '--pdeathsig', 'KILL',
-                           "#{@package}/bin/mariadbd", *arguments, %i[out err] => File::NULL)
+                           "#{@package}/bin/mariadbd", *arguments, in: File::NULL, %i[out err] => File::NULL)
     end
 
     def wait_until_ready

@@ -76,7 +76,8 @@ module Replay
     # Waits until the standby has applied everything. Returns whether both members are still in the cluster.
     def synchronize
       standby.query('SET STATEMENT wsrep_sync_wait = 1 FOR SELECT 1')
-      is_complete = writer.query("SHOW STATUS LIKE 'wsrep_cluster_size'").dig(0, 1) == '2'
+      # A writer that has lost a vote answers its client before it reports another size.
+      is_complete = writer.query("SHOW STATUS LIKE 'wsrep_cluster_size'").dig(0, 1) == '2' && !writer.inconsistent?
       @log_offset = standby.error_log_size if is_complete
       is_complete
     rescue Mysql2::Error => e

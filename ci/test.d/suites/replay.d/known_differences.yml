@@ -353,6 +353,8 @@ failed-copy-or-replacement:
   patterns:
   - {kind: member_definitions, last_statement: '\Acreate\s+or\s+replace\s+table.*\bselect\b', detail: 'writer: missing'}
   - {kind: member_rows, last_statement: '\Acreate\s+table.*\bselect\b.*\w\(', schema: 'FUNCTION test\.'}
+  # In about one run of a hundred on 11.8, the writer rolls those rows back, unlike one server.
+  - {kind: rows, last_statement: '\Acreate\s+table.*\bselect\b.*\w\(', schema: 'FUNCTION test\.', detail: 'writer: 0 rows'}
   cases:
   - |
     CREATE TABLE buyers (id INT PRIMARY KEY)

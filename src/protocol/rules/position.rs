@@ -387,6 +387,12 @@ pub fn determine_offline_position(
     last_run: &LastRunEvidence,
     recover: impl FnOnce() -> Result<RecoveredPosition, String>,
 ) -> (PositionStatus, DataSuspicion) {
+    // The inspection commits the epoch of a bootstrap that was started. That ends the doubts which the bootstrap overrode.
+    let mut member_state = member_state.clone();
+    if member_state.bootstrap.progress.is_started() {
+        member_state.commit_pending_epoch();
+    }
+    let member_state = &member_state;
     match position_from_files(disk, member_state, last_run) {
         PositionOrRecoveryNeeded::Determined(status) => (status, DataSuspicion::None),
         PositionOrRecoveryNeeded::NeedsRecovery(suspicion) => {
@@ -955,6 +961,22 @@ mod tests {
                 (known, upper_bound),
                 "{case}: {actual}"
             );
+        });
+    }
+
+    // Otherwise the member would refuse to bootstrap again until its supervisor restarts.
+    #[test]
+    fn crash_after_the_start_of_a_bootstrap_ends_the_inconsistency() {
+        check_all_rows([(true, Some(position_at(9))), (false, None)], |(is_started, expected)| {
+            let mut state = state_from(with_last_position(9));
+            state.mark_inconsistent();
+            let epoch = state.epoch_history.next_epoch(Uuid::from_u128(2), STATE_UUID, 9, "mysql/0");
+            state.set_pending_epoch(epoch, state.epoch_history.clone(), false);
+            state.record_upcoming_server_start(is_started);
+            let (disk, last_run) = (disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), LastRunEvidence::default());
+            let recover = || Ok(RecoveredPosition::Known(position_at(9)));
+            let (status, _) = determine_offline_position(&disk, &state, &last_run, recover);
+            assert_eq!(status.position(), expected, "{is_started}");
         });
     }
 

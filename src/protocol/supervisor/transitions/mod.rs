@@ -273,9 +273,10 @@ impl<'a> Transitions<'a> {
         let clean =
             matches!(inspection.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. });
         builder.update_state(|state| {
-            // Skip this after the supervisor's own bootstrap or PC recovery. The supervisor stopped that process too,
-            // and either recorded the graceful leave or only moved `gvwstate.dat` away.
-            if clean && *saved_view == FileState::Absent && !state.bootstrap.progress.is_started() {
+            // After its own start, the supervisor has either recorded the graceful leave or only moved `gvwstate.dat`
+            // away. But a run that bootstrapped was primary, and may be a manual one that followed that start.
+            let is_aborted_start = state.bootstrap.progress.is_started() && !inspection.last_run.bootstrapped;
+            if clean && *saved_view == FileState::Absent && !is_aborted_start {
                 state.record_external_shutdown();
             }
             if inspection.suspicion == DataSuspicion::Inconsistent {

@@ -618,6 +618,13 @@ fn position_recovery_findings_are_persisted() {
             "the supervisor aborted a PC recovery",
         ),
         (
+            modified(in_view(), |m| m.record_upcoming_server_start(true)),
+            DatadirInspection { last_run: LastRunEvidence { bootstrapped: true, ..clean().last_run }, ..clean() },
+            false,
+            "[bootstrap.is_started last_view.left_gracefully]",
+            "a bootstrapped server has stopped",
+        ),
+        (
             base_state(),
             inspection(|f| f.suspicion = DataSuspicion::Inconsistent),
             false,

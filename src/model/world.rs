@@ -644,9 +644,13 @@ impl SimWorld {
     }
 
     /// Returns whether every node that continues as a primary node has all acknowledged commits. That includes an
-    /// arbitrator, whose position the members would have to follow.
+    /// arbitrator, whose position the members would have to follow, unless none of them runs in its group any more.
     pub fn primary_nodes_have_acknowledged_commits(&self) -> bool {
         let has_all = |commits: &Vec<u8>| self.acknowledged_commits.iter().all(|commit| commits.contains(commit));
-        self.nodes.iter().filter(|node| node.is_primary()).all(|node| node.commits.as_ref().is_some_and(has_all))
+        let can_be_followed = |node: &SimNode| {
+            self.members().any(|member| member.server != SimServerState::Down && member.group_name == node.group_name)
+        };
+        let mut continuing = self.nodes.iter().filter(|node| node.is_primary() && can_be_followed(node));
+        continuing.all(|node| node.commits.as_ref().is_some_and(has_all))
     }
 }

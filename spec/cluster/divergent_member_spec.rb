@@ -34,7 +34,8 @@ RSpec.describe 'a member whose data differs', type: :cluster do
         observation(i).dig('consistency', 'differences', 0, 'groups') == [%w[mysql/0 mysql/2], %w[mysql/1]]
       end
     end
-    expect(ctl(0, 'switchover', 'mysql/1').text).to include('differs')
+    expect(ctl(0, 'switchover', limit: 120).text).to include('The writer is mysql/2')
+    expect_success(ctl(0, 'switchover', 'mysql/0', limit: 120))
 
     rows(0, "SET GLOBAL wsrep_reject_queries = 'ALL'")
     wait('the failover to skip mysql/1') { writer == 'mysql/2' }

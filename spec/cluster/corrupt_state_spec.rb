@@ -247,20 +247,14 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     end
   end
 
-  { 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=4096 count=6 status=none of=' }
-    .each do |what, command|
-    # Covers: T11
-    it "recovers the position and quarantines tc.log when that file is #{what}" do
-      crash_all
-      tc_log = '/var/vcap/store/mariadb/data/tc.log'
-      expect(lab.exec(2, 'sh', '-c', "test -s #{tc_log} && #{command}#{' ' unless command.end_with?('=')}#{tc_log}"))
-        .to be_ok
-      start_all
-      wait_healthy
-      expect(log(2).lines.grep(/tc_log.quarantined/).last).to include('tc.log is corrupt')
-      expect(lab.exec(2, 'ls', "#{tc_log}.corrupt")).to be_ok
-      lab.exec(2, 'rm', "#{tc_log}.corrupt")
-    end
+  # Covers: T11
+  it 'recovers the position when the binary log ends in a torn event, and ignores a stray tc.log' do
+    crash_all
+    damage = 'cd /var/vcap/store/mariadb/data; head -c 100 /dev/urandom >>"$(tail -1 mysql-bin.index)"; : >tc.log'
+    expect(lab.exec(2, 'sh', '-ec', damage)).to be_ok
+    start_all
+    wait_healthy
+    expect(lab.exec(2, 'rm', '/var/vcap/store/mariadb/data/tc.log')).to be_ok
   end
 
   # Covers: T1

@@ -44,7 +44,6 @@ All programs:
   state.save_failed: The member state file could not be written.
   step.failed: The supervisor could not complete an action on this member, for example because a disk is full. If `mariadbd` is running, it is not stopped.
   synced: The member is Synced in a primary component.
-  tc_log.quarantined: A corrupt `tc.log` was quarantined so that `mariadbd` can start.
   upgrade.corrupt_tables_dropped: The supervisor dropped corrupt system tables so that `mariadb-upgrade` can recreate them.
   upgrade.done: "`mariadb-upgrade` finished."
   upgrade.failed: The upgrade of the system tables failed.

@@ -43,11 +43,6 @@ const NON_DATA_FILE_PATTERNS: [&str; 13] = [
     "GRA_",
 ];
 
-/// MariaDB's two-phase commit log. A valid one starts with `TC_LOG_MAGIC` and is a whole number of pages long.
-const TC_LOG_FILE_NAME: &str = "tc.log";
-const TC_LOG_MAGIC: [u8; 4] = [254, 0x23, 0x05, 0x74];
-const TC_LOG_PAGE_BYTES: u64 = 4096;
-
 /// The pid file that the SST script writes to the data directory.
 const SST_PID_FILE_NAME: &str = "wsrep_sst.pid";
 
@@ -312,25 +307,6 @@ impl DataDir {
         found.sort();
         found.truncate(MAX_TABLES);
         Ok(found)
-    }
-
-    /// Returns whether `tc.log` exists but MariaDB cannot read it: it is empty, truncated or lacks its magic bytes. A
-    /// clean shutdown leaves no `tc.log`.
-    pub fn is_tc_log_corrupt(&self) -> std::io::Result<bool> {
-        let mut file = match fs::File::open(self.path.join(TC_LOG_FILE_NAME)) {
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(false),
-            other => other?,
-        };
-        let (length, mut magic) = (file.metadata()?.len(), [0; TC_LOG_MAGIC.len()]);
-        Ok(length == 0
-            || length % TC_LOG_PAGE_BYTES != 0
-            || file.read_exact(&mut magic).is_err()
-            || magic != TC_LOG_MAGIC)
-    }
-
-    /// Renames a corrupt `tc.log` to `tc.log.corrupt`, so that MariaDB creates a new one.
-    pub fn quarantine_tc_log(&self) -> Result<()> {
-        rename_durably(&self.path.join(TC_LOG_FILE_NAME), &self.path.join("tc.log.corrupt"))
     }
 
     /// Removes the SST script's stale pid file. Call only while no SST is running. If a PID were reused, the next
@@ -686,27 +662,6 @@ mod tests {
         assert_changes_fingerprint(&|| fs::write(temp.path().join("shop/t.ibd"), "xy").unwrap());
         assert_changes_fingerprint(&|| fs::write(temp.path().join("shop/new.ibd"), "").unwrap());
         assert_changes_fingerprint(&|| fs::remove_file(temp.path().join("ibdata1")).unwrap());
-    }
-
-    // Covers: T11
-    #[test]
-    fn unreadable_tc_log_is_corrupt() {
-        let (temp, dir) = temp_datadir();
-        let path = temp.path().join("tc.log");
-        assert!(!dir.is_tc_log_corrupt().unwrap(), "a clean shutdown leaves no tc.log");
-        let with_magic = |length: usize| [&TC_LOG_MAGIC[..], &vec![0; length - 4]].concat();
-        for (content, is_corrupt) in [
-            (Vec::new(), true),
-            (vec![254, 0x23], true),
-            (with_magic(4100), true),
-            (vec![0; 24_576], true),
-            (with_magic(24_576), false),
-        ] {
-            fs::write(&path, &content).unwrap();
-            assert_eq!(dir.is_tc_log_corrupt().unwrap(), is_corrupt, "{} bytes", content.len());
-        }
-        dir.quarantine_tc_log().unwrap();
-        assert!(!path.exists() && temp.path().join("tc.log.corrupt").exists());
     }
 
     // Covers: T3

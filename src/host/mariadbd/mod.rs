@@ -31,7 +31,6 @@ use protocol::types::observation::StartMode;
 
 use self::datadir::DataDir;
 use crate::config::MemberConfig;
-use crate::files::remove_durably;
 use crate::log;
 use crate::processes::child_command::mariadb_command;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
@@ -229,16 +228,11 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
     kill_orphaned_recovery(config)?;
     let datadir = DataDir::new(&config.mariadb.data_dir);
     datadir.remove_gcache_pages()?;
-    // A tc.log torn by a power loss aborts every start, so recover with a temporary one. If a prepared transaction
-    // needs the real log, the server reports that and fails. Otherwise the log held nothing of value.
-    let tc_log_corrupt = datadir.is_tc_log_corrupt().context("could not read tc.log")?;
-    let temp_tc_log = config.paths.state_dir.join("recovery.tc.log");
     let output_path = config.paths.state_dir.join("recovery.log");
     // Use a separate log file, so that the result cannot be confused with a server's output.
     let _ = fs::remove_file(&output_path);
     let mut child = server_command(config)?
         .arg("--wsrep-recover")
-        .args(tc_log_corrupt.then(|| format!("--log-tc={}", temp_tc_log.display())))
         .arg(format!("--log-error={}", output_path.display()))
         .spawn()
         .with_context(|| format!("could not start {} --wsrep-recover", config.mariadb.program.display()))?;
@@ -250,7 +244,6 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
     let is_stalled =
         |idle| idle > config.timeouts.wsrep_recover_stall || (idle > RECOVERY_SHUTDOWN_STALL && has_position());
     let waited = wait_until_stalled(&mut child, "position recovery", is_stalled, progress);
-    remove_durably(&temp_tc_log)?;
     let status = match waited {
         Err(e) if has_position() && !progress.is_cancelled() => {
             log::warn("position_recovery.shutdown_hung", &[("reason", &format!("{e:#}"))]);
@@ -264,13 +257,6 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
     let output = read_output()?;
     match parse_recovered_position(&output) {
         Some(recovered) if status.success() => {
-            if tc_log_corrupt {
-                datadir.quarantine_tc_log()?;
-                log::warn(
-                    "tc_log.quarantined",
-                    &[("reason", &"tc.log is corrupt, and no prepared transaction needs it")],
-                );
-            }
             crash_rollback::finish_before_join(config, &output, progress);
             Ok(WsrepRecoverOutcome::Completed(recovered))
         }

@@ -305,13 +305,13 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.exec(2, 'rm', '-f', '/var/vcap/store/mariadb/galera/disk-reserve')
     lab.exec(2, 'dd', 'if=/dev/zero', 'of=/var/vcap/store/full', 'bs=1M', limit: 60)
     write(0, 'while the disk of mysql/2 is full')
-    logged = log(2).size
     lab.monit(2, 'start', 'mariadb')
-    # Either position recovery or the join fails first, and MariaDB's first error does not always name the cause.
-    wait('the start to fail') { log(2)[logged..].match?(/mariadbd\.crashed|No space left|no position|disk is full/) }
+    # The recovery opens a new binary log, so MariaDB waits for space instead of failing.
+    wait('position recovery to start') { supervisor(2)&.dig('phase') == 'recovering_position' }
     wait('status to report the full disk') { ctl(0, 'status').text.include?('mysql/2: DiskFull') }
     expect([0, 1].all? { |i| synced?(i) }).to be(true)
     write(1, 'still, and again')
+    expect(synced?(2)).to be_falsey
     lab.exec(2, 'rm', '/var/vcap/store/full')
     lab.monit(2, 'start', 'mariadb')
     wait_healthy(limit: 200)

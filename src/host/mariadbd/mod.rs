@@ -31,6 +31,7 @@ use protocol::types::observation::StartMode;
 
 use self::datadir::DataDir;
 use crate::config::MemberConfig;
+use crate::files::remove_durably;
 use crate::log;
 use crate::processes::child_command::mariadb_command;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
@@ -230,7 +231,7 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
     datadir.remove_gcache_pages()?;
     let output_path = config.paths.state_dir.join("recovery.log");
     // Use a separate log file, so that the result cannot be confused with a server's output.
-    let _ = fs::remove_file(&output_path);
+    remove_durably(&output_path)?;
     let mut child = server_command(config)?
         .arg("--wsrep-recover")
         .arg(format!("--log-error={}", output_path.display()))

@@ -197,7 +197,7 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
   end
 
   it 'compare a table soon after DDL, and advise creating a differing routine again' do
-    rows(writer, "CREATE PROCEDURE shop.p() DO 1; ALTER PROCEDURE shop.p COMMENT 'only here'")
+    rows(writer, 'CREATE PROCEDURE shop.p() DO 1; ALTER PROCEDURE shop.p SQL SECURITY INVOKER')
     wait('the advice', 30) { ctl(0, 'status').text.match?(/no SST is needed.*galera-ctl repair/m) }
     rows(writer, 'DROP PROCEDURE IF EXISTS shop.p')
     as_app("SET time_zone = '+02:00'; CREATE TABLE tickets (id INT PRIMARY KEY, at DATETIME) SELECT 1 AS id, " \

@@ -21,7 +21,7 @@ use protocol::compatibility::RELEASE;
 use protocol::types::cluster_topology::Member;
 use serde::{Deserialize, Serialize};
 
-use self::reference::{LastWriters, RecentWriters, ServerRun, WriterSighting};
+use self::reference::{LastWriters, RecentWriters, ServerRun};
 use self::rules::{Objects, ObjectsByMember};
 use self::scan::Scanner;
 use crate::altered_tables::TableDigests;
@@ -251,12 +251,10 @@ impl DefinitionMonitor {
         store.update(|record| rules::apply_rounds(&mut record.differences, &suspects, &rounds, &writers, clock::now()))
     }
 
-    /// Records the `writer` of a comparison that has found nothing new among the members in `servers`.
     fn remember_writer(&self, writer: Option<String>, servers: &BTreeMap<String, ServerRun>) {
-        let Some(member) = writer else { return };
-        let server = servers.get(&member).cloned().unwrap_or_default();
-        let sighting = WriterSighting { member, server };
-        self.last_writers().extend(servers.keys().map(|compared| (compared.clone(), sighting.clone())));
+        if let Some(writer) = writer {
+            reference::record_writer(&mut self.last_writers(), writer, servers);
+        }
     }
 
     /// Returns the responses of the peers that answer.

@@ -28,6 +28,15 @@ pub struct WriterSighting {
 /// For each member, the writer during its last comparison that found nothing new.
 pub type LastWriters = BTreeMap<String, WriterSighting>;
 
+/// Records the `writer` of a comparison that has found nothing new among the members in `servers`.
+pub fn record_writer(last: &mut LastWriters, writer: String, servers: &BTreeMap<String, ServerRun>) {
+    // A writer that is being cut off still holds the role, but does not answer. Only its earlier count shows that later.
+    let earlier = last.get(&writer).filter(|sighting| sighting.member == writer).map(|sighting| &sighting.server);
+    let server = servers.get(&writer).or(earlier).cloned().unwrap_or_default();
+    let sighting = WriterSighting { member: writer, server };
+    last.extend(servers.keys().map(|compared| (compared.clone(), sighting.clone())));
+}
+
 /// What is known about the writers since each member was last compared.
 #[derive(Debug)]
 pub struct RecentWriters {
@@ -95,6 +104,21 @@ mod tests {
             let last = sighting.into_iter().map(|sighting| ("a".to_owned(), sighting)).collect();
             let writers = RecentWriters::new(current.map(str::to_owned), &last, &servers);
             assert_eq!(writers.find_reference(&groups).as_deref(), if is_known { current } else { None }, "{case}");
+        });
+    }
+
+    #[test]
+    fn successor_is_the_reference_after_a_comparison_that_the_cut_off_writer_missed() {
+        let servers = |names: &[&str], uuid: &str, cut_offs| -> BTreeMap<_, _> {
+            names.iter().map(|name| (name.to_string(), ServerRun { uuid: uuid.into(), cut_offs })).collect()
+        };
+        let groups = [vec!["b".to_owned(), "c".to_owned()], vec!["a".to_owned()]];
+        check_all_rows([("running", 1, Some("b")), ("restarted", 0, None)], |(uuid, cut_offs, expected)| {
+            let mut last = LastWriters::new();
+            record_writer(&mut last, "a".into(), &servers(&["a", "b", "c"], "running", 0));
+            record_writer(&mut last, "a".into(), &servers(&["b", "c"], "running", 0));
+            let writers = RecentWriters::new(Some("b".into()), &last, &servers(&["a", "b", "c"], uuid, cut_offs));
+            assert_eq!(writers.find_reference(&groups).as_deref(), expected, "{uuid}");
         });
     }
 }

@@ -219,6 +219,14 @@ class Lab
   # Runs SQL as the local administrator over the socket. The output has tab-separated columns.
   def sql(instance, statement, limit: 30) = vm(instance).exec(*SOCKET_CLIENT, "--execute=#{statement}", limit: limit)
 
+  # Waits until a DDL statement on the member is blocked by a metadata lock. Whenever another session releases a lock on
+  # the table, MariaDB overwrites that state with the one that every DDL statement has briefly before it is replicated.
+  def wait_for_blocked_ddl(instance)
+    blocked = "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '% metadata lock' " \
+              "OR (STATE = 'Waiting to execute in isolation' AND TIME >= 3)"
+    Lab.wait("blocked DDL on #{vm(instance).name}", 30, pause: 0.2) { sql(instance, blocked).out.match?(/\A\d/) }
+  end
+
   # Runs SQL like an application of the default manifest: as `admin`, through the proxies' DNS name, with a verified
   # certificate.
   def sql_through_proxies(statement)

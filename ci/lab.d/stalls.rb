@@ -22,7 +22,7 @@ class Lab
       with_session(member,
                    "LOCK TABLES #{@database}.imported WRITE; INSERT INTO #{@database}.imported VALUES (1)") do |import|
         in_background(member, "CREATE DATABASE IF NOT EXISTS #{@database}")
-        Lab.wait('the DDL to wait', 30) { sql(member, 'SHOW PROCESSLIST').include?('metadata lock') }
+        @lab.wait_for_blocked_ddl(member)
         insert = Thread.new { import.query_once("INSERT INTO #{@database}.imported VALUES (2)") }
         yield
         insert.join

@@ -145,7 +145,7 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     ]
     session = wait('the lock to be taken') { value(0, holder) }
     sessions << Thread.new { lab.sql(0, 'ALTER TABLE rescue.locked ADD b INT', limit: 90) }
-    wait('the ALTER to wait') { lab.sql(0, 'SHOW PROCESSLIST').out.include?('metadata lock') }
+    lab.wait_for_blocked_ddl(0)
     output = lab.vm(0).path('/tmp/take.err')
     File.write(output, '')
     taking = Thread.new do

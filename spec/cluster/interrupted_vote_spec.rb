@@ -15,7 +15,7 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
     locks = held.map { |member| Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT) }
     locks.each { |lock| expect(lock.query_once('LOCK TABLES ledger.orders READ')).to be_truthy }
     client = Thread.new { error_of(*statements) }
-    held.each { |member| wait('the DDL to wait') { lab.sql(member, 'SHOW PROCESSLIST').out.match?(/metadata lock/) } }
+    held.each { |member| lab.wait_for_blocked_ddl(member) }
     yield -> { links.each { |one, other| lab.cut_link(one, other) } }, -> { locks.each(&:close).clear }
     expect(client.value).to be_truthy
   ensure

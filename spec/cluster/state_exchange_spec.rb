@@ -6,13 +6,6 @@ RSpec.describe 'a vote during the state exchange', :packages, type: :cluster do
   include OneSidedDdl
   ClusterSpec.with_lab(self, 'exchange', ops: ClusterSpec::DEFAULT, properties: ClusterSpec::CLIENT_PROPERTIES)
 
-  def wait_for_blocked_ddl(member)
-    sessions = nil
-    wait('the DDL to wait', 30) { (sessions = lab.sql(member, 'SHOW PROCESSLIST')).out.include?('metadata lock') }
-  rescue Lab::Error => e
-    raise Lab::Error, "#{e.message} on #{member}, whose client exited with #{sessions&.status}:\n#{sessions}"
-  end
-
   # Like a slow disk, a FIFO blocks the member while it saves its next view. Yields once that has begun.
   def while_saving_view(member, cause)
     log = Lab::LogTail.new(lab.vm(member), Lab::LogTail::SERVER)
@@ -33,7 +26,7 @@ RSpec.describe 'a vote during the state exchange', :packages, type: :cluster do
     locks = lab.members.map { |member| Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT) }
     locks.each { |lock| expect(lock.query_once('LOCK TABLES ledger.orders READ')).to be_truthy }
     client = Thread.new { error_of('ALTER TABLE ledger.orders ADD UNIQUE (price)') }
-    lab.members.each { |member| wait_for_blocked_ddl(member) }
+    lab.members.each { |member| lab.wait_for_blocked_ddl(member) }
     while_saving_view(voter, -> { lab.power_off(lost) }) do
       locks.each(&:close)
       sleep 2

@@ -123,9 +123,13 @@ RSpec.describe 'the fault matrix', type: :cluster do
         end
         # The default step of 64 MiB can exceed what is left of this small disk, which only fails the statement.
         rows(writer, 'SET GLOBAL innodb_autoextend_increment = 8')
-        until disk_full?(writer)
-          report.query("INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8") && sleep(0.3)
+        insert = "INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8"
+        # The status judges by the agent's last measurement, and this small disk can fill before the next one.
+        12.times { report.query(insert) }
+        wait('the agent to see the temporary table') do
+          monitoring(writer).dig('host', 'disk_usage', 'temporary_table_bytes').to_i >= 40 << 20
         end
+        report.query(insert) && sleep(0.3) until disk_full?(writer)
         report.close
         checks.call
         wait('the member to restart and return', 180) { ctl(observer, 'status').ok? }

@@ -236,6 +236,11 @@ RSpec.describe 'the fault matrix', type: :cluster do
     cell 'the server of the writer has no file descriptors', outcome: :failover, cause: /logins have been hanging/,
                                                              step: /mariadb.err.log/,
          shows: /Too many open files/ do |checks|
+      # An applier that cannot open a table gets its member removed as inconsistent, which needs an operator. The
+      # clients have only just started, and may not have used each table yet.
+      %w[chaos.lists chaos.mutex chaos.numbers chaos.orders ledger.entries ledger.shared].each do |table|
+        rows(writer, "SELECT 1 FROM #{table} LIMIT 1")
+      end
       faults.no_file_descriptors(writer, 'mariadbd', &checks)
     end
 

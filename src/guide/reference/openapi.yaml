@@ -6,7 +6,7 @@ info:
     Status, health checks and control of one member of a MariaDB Galera cluster. The agent forwards commands to the
     member's supervisor (galera-start). Every request has a timeout, so the agent answers even if mariadbd hangs.
     Every route that needs credentials returns 403 if the request has an Origin header.
-    If the agent requires client certificates, every route except /page and /metrics returns 403 to a client without one.
+    If the agent requires client certificates, every route except /page, /guide and /metrics returns 403 to a client without one.
   license: {name: Apache-2.0}
 security:
 - basic: []

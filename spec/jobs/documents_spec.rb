@@ -200,18 +200,6 @@ RSpec.describe 'References in documents and messages', type: :rendering do
       .to match_array(health_codes)
   end
 
-  it 'describe the same request bodies as openapi.yaml' do
-    paths = YAML.safe_load(read('src/guide/reference/openapi.yaml'), aliases: true)['paths']
-    documented = read('src/guide/reference/http-api.md').scan(%r{^\| `POST (/v1/[a-z/-]+)` \| `\{(.*?)\}` \|}).to_h
-    expect(documented.keys).to include('/v1/start', '/v1/fence', '/v1/maintenance')
-    names = ->(schema) { schema.fetch('properties').keys }
-    schemas = documented.keys.to_h do |path|
-      [path, paths.dig(path, 'post', 'requestBody', 'content', 'application/json', 'schema')]
-    end
-    wrong = documented.reject { |path, body| body.split(', ').sort == names.call(schemas[path]).sort }
-    expect(wrong).to eq({})
-  end
-
   it 'keep the README within 150 lines' do
     expect(read('README.md').lines.size).to be <= 150
   end

@@ -4,7 +4,8 @@ require 'fileutils'
 require_relative 'support/property_reference'
 
 RSpec.describe 'The property reference' do
-  pages = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort.map { |job| PropertyReference.new(job) }
+  references = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort.map { |job| PropertyReference.new(job) }
+  pages, without_properties = references.partition(&:properties?)
 
   pages.each do |page|
     it "has an up-to-date #{page.path}" do
@@ -18,7 +19,13 @@ RSpec.describe 'The property reference' do
     end
   end
 
-  it 'has no page for a job that does not exist' do
+  it 'has no page for a job that does not exist or has no properties' do
     expect(Dir.glob("#{PropertyReference::DIRECTORY}/*.md", base: RELEASE_DIR)).to match_array(pages.map(&:path))
+  end
+
+  it 'lists every job in properties.md' do
+    index = File.read(File.join(RELEASE_DIR, "#{PropertyReference::DIRECTORY}.md"), encoding: 'UTF-8')
+    expect(index.scan(/^\| \[([\w-]+)\]/).flatten).to match_array(pages.map(&:job))
+    expect(index.scan(/^\| `([\w-]+)` \|/).flatten).to match_array(without_properties.map(&:job))
   end
 end

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::error::ErrorKind;
-use clap::{Command, CommandFactory, Parser};
+use clap::{Arg, Command, CommandFactory, Parser};
 use terminal::{TERMINAL_WIDTH, wrap_long_lines};
 
 use super::Args;
@@ -110,19 +110,40 @@ Long-running commands report their progress. Times are in UTC unless they includ
 |---|---|
 ";
 
+const BACKUP_OPTIONS_NOTE: &str = "
+The following `backup` commands share these options, so their sections do not repeat them. `--from-deployment`,
+`--from-cluster`, `--authentication-key` and `--no-authentication` work only with `list`, `transactions`, `restore`,
+`dump` and `unpack`.
+";
+
+/// Returns the help text of the command `name`, without the options that it inherits from `galera-ctl backup`.
+fn help_without_inherited_options(name: &str) -> String {
+    let mut command = Args::command();
+    if name.starts_with("galera-ctl backup ") {
+        let hide_if_global = |option: Arg| if option.is_global_set() { option.hide(true) } else { option };
+        command = command.mut_subcommand("backup", |backup| backup.mut_args(hide_if_global));
+    }
+    let help = command.try_get_matches_from(name.split(' ').chain(["--help"])).unwrap_err();
+    wrap_long_lines(&help.to_string())
+}
+
 #[test]
 fn cli_reference_is_up_to_date() {
     let (mut page, mut sections) = (REFERENCE_INTRODUCTION.to_owned(), String::new());
     for (name, command) in visible_commands() {
-        let help = output_of(&format!("{name} --help"));
+        let help = help_without_inherited_options(&name);
         let help = help.trim_end().lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
         let heading = if name.contains(' ') { name.as_str() } else { "Global options" };
         sections += &format!("\n## {heading}\n\n```text\n{help}\n```\n");
+        if name == "galera-ctl backup" {
+            sections += BACKUP_OPTIONS_NOTE;
+        }
         if name.contains(' ') && !command.has_subcommands() {
             page += &format!("| [`{name}`](#{}) | {} |\n", name.replace(' ', "-"), command.get_about().unwrap());
         }
     }
     page += &sections;
+    assert_eq!(page.matches("--identity <FILE>").count(), 1, "the backup options must be printed once");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../guide/reference/cli.md");
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::write(&path, &page).unwrap();

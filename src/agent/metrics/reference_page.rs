@@ -24,9 +24,9 @@ const SERVER_INTRODUCTION: &str = "\
 The agent exports some of the metrics that mysqld_exporter provides, and uses the same names for them.
 The `mysql_global_*` metrics are omitted while `mysql_up` is 0.";
 const CLUSTER_INTRODUCTION: &str = "\
-Each agent polls all members every 10 seconds and exports its own view of the cluster. For the `code` label, see the
-[cluster and member codes](../troubleshooting/on-call.md) and
-[warnings](../troubleshooting/warnings.md).";
+Each agent polls all members every 10 seconds and exports its own view of the cluster. The `code` label is
+`Healthy`, `MemberOk`, or the heading of a section in the [runbooks](../troubleshooting/on-call.md#find-the-runbook).
+`galera-ctl runbook CODE` prints that section.";
 const BACKUP_INTRODUCTION: &str = "\
 The agent exports these metrics if the `backup` job is deployed on its VM. While the job is stopped, the agent exports
 only `mariadb_galera_backup_job_running`. Each member reports the repository as that member last listed it.

@@ -14,8 +14,8 @@ haproxy/haproxy-3.0.11.tar.gz:
   size: 4738655
   sha: sha256:a133e2d550c5fd9a849b5c7ab17bb945bcdad209ca140d41f45ebf31943ae783
 mariadb-galera/crates.tar:
-  size: 55582720
-  sha: sha256:b88595eb1c6be09cfef606532d62075fee9c29abc70a791b746e138632fc4c45
+  size: 56883200
+  sha: sha256:2606bfe98d1e6cad6a3e219a894a93a8a18247fbf4f84c863d07b62c2f9e94ed
 mariadb/fmt-9.1.0+ds1.tar.gz:
   size: 318367
   sha: sha256:84ce1c2d0be3a9863935137969dcec6970125caac032f82474640bfc81463583
@@ -34,15 +34,15 @@ mariadb/mariadb-11.8.10+ds.tar.xz:
 mariadb/pcre2-10.48.tar.gz:
   size: 2887260
   sha: sha256:ebcc25aadf2a51fa1fefa9b8bc9e7a79b3dae86870a0f1152a22e42befd46888
-rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
-  size: 11155376
-  sha: sha256:ecc53a3c49fab5ab8c9301b3bbc8fb1dff9be6c65287add3f57a0fe8fddfea9e
-rust-1-linux/rust-std-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
-  size: 29751260
-  sha: sha256:1bf4fde5048cca33e6ea00c7471281ed96d792f6923141e3db45072743a1afae
-rust-1-linux/rustc-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
-  size: 80218896
-  sha: sha256:3545a0efad2355ecb0a3b9ac02efee96e27f1f9d24b7ce2fc3f279b2efb0d923
+rust-1-linux/cargo-1.100.1-x86_64-unknown-linux-gnu.tar.xz:
+  size: 10932160
+  sha: sha256:f0a81f7ea2e3238e85fadb3b9f5bc03111ed368697a04dd350567f6ed836d638
+rust-1-linux/rust-std-1.100.1-x86_64-unknown-linux-gnu.tar.xz:
+  size: 31378852
+  sha: sha256:27c6ff8ce7d6a968dc98c74e0c214a92a1e7b61d7c2b027189040bc649a4bdc1
+rust-1-linux/rustc-1.100.1-x86_64-unknown-linux-gnu.tar.xz:
+  size: 84930740
+  sha: sha256:e8e8f0a79da23a7526aea34f2da59e96ea8f51e4ef5e5a3831f71f41e63a495e
 socat/socat-1.8.1.3.tar.bz2:
   size: 605749
   sha: sha256:25bc6476292b2e614220989c77b0b6fca87bb2525d9747b31a6639b1fb602418

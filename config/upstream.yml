@@ -77,7 +77,7 @@ mariadb/mariadb-10.11.19.tar.gz:
   version: '10.11.19'
   license: GPL-2.0-only AND LGPL-2.1-or-later
   shipped: true
-  note: "10.11 has long-term support until February 2028. All tests run on this series. Modified by src/mariadb-patches, under GPL-2.0-only."
+  note: "Modified by src/mariadb-patches, under GPL-2.0-only."
   source: mariadb
   series: '10.11'
   url: https://archive.mariadb.org/mariadb-%{version}/source/mariadb-%{version}.tar.gz
@@ -97,20 +97,20 @@ mariadb/pcre2-10.48.tar.gz:
   note: "Built without its JIT compiler, sljit."
   source: pcre2
   url: https://github.com/PCRE2Project/pcre2/releases/download/pcre2-%{version}/pcre2-%{version}.tar.gz
-rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
+rust-1-linux/cargo-1.100.1-x86_64-unknown-linux-gnu.tar.xz:
   name: 'Rust (cargo)'
-  version: '1.96.1'
+  version: '1.100.1'
   license: MIT OR Apache-2.0
   shipped: false
-rust-1-linux/rust-std-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
+rust-1-linux/rust-std-1.100.1-x86_64-unknown-linux-gnu.tar.xz:
   name: 'Rust (rust-std)'
-  version: '1.96.1'
+  version: '1.100.1'
   license: MIT OR Apache-2.0
   shipped: true
   note: "Linked into this project's executables."
-rust-1-linux/rustc-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
+rust-1-linux/rustc-1.100.1-x86_64-unknown-linux-gnu.tar.xz:
   name: 'Rust (rustc)'
-  version: '1.96.1'
+  version: '1.100.1'
   license: MIT OR Apache-2.0
   shipped: false
 socat/socat-1.8.1.3.tar.bz2:

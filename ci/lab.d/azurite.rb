@@ -10,8 +10,7 @@ class Lab
   # An Azure Blob Storage endpoint with TLS: Microsoft's emulator, Azurite. It runs in the client namespace, so it
   # survives VM faults. `Lab#down` kills it.
   class Azurite
-    # Version 3.37 needs Node.js 22, which Debian 12 does not have.
-    VERSION = '3.35.0'
+    VERSION = '3.38.0'
     PREFIX = "/var/tmp/mariadb-galera-azurite-#{VERSION}".freeze
     PROGRAM = File.join(PREFIX, 'node_modules/.bin/azurite-blob')
     ACCOUNT, CONTAINER, PORT = 'backups', 'container', 10_000

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'csv'
 require 'json'
 require 'open3'
 require_relative 'blobs'
@@ -8,6 +9,7 @@ module Release
   # Generates the license list for the release's source archives and crates, and checks license compatibility.
   module Licenses
     DOCUMENT = 'docs/development/licenses.md'
+    CRATE_LIST = 'docs/development/licenses.csv'
     PLATFORM = 'x86_64-unknown-linux-gnu'
     EXECUTABLES = %w[mariadb-galera galera-backup].freeze
     # Licenses that allow linking a crate into Apache-2.0 executables.
@@ -22,10 +24,6 @@ module Release
 
     def document(root = ROOT)
       shipped, build_only = Blob.upstream(root).partition { |_, entry| entry['shipped'] }
-      linked = linked(root)
-      crate_rows = crates(root).map do |crate|
-        row(crate['name'], crate['version'], crate['license'], ('yes' if linked.include?(crate['id'])))
-      end
       <<~MARKDOWN
         # Licenses
 
@@ -44,14 +42,16 @@ module Release
 
         ## Crates
 
-        All crates are in `blobs/#{Crates::BLOB}`. The last column shows which crates are linked into the executables.
-        The other crates are used only for tests, at build time or on other platforms, but Cargo requires them
-        to be present.
-
-        | crate | version | license | in the executables |
-        |---|---|---|---|
-        #{crate_rows.join("\n")}
+        All crates are in `blobs/#{Crates::BLOB}`. [licenses.csv](licenses.csv) has the license of each, and
+        shows which are linked into the executables. The others are used only for tests, at build time or on other
+        platforms, but Cargo requires them to be present.
       MARKDOWN
+    end
+
+    def crate_list(root = ROOT)
+      linked = linked(root)
+      rows = crates(root).map { |crate| [*crate.values_at('name', 'version', 'license'), linked.include?(crate['id'])] }
+      [%w[crate version license linked], *rows].map(&:to_csv).join
     end
 
     def archives(list)

@@ -7,6 +7,7 @@ RSpec.describe 'Licenses' do
   it 'are all listed in docs/development/licenses.md (run `ci/release vendor` after changing Cargo.lock or ' \
      'config/upstream.yml)' do
     expect(File.read(File.join(RELEASE_DIR, Release::Licenses::DOCUMENT))).to eq(Release::Licenses.document)
+    expect(File.read(File.join(RELEASE_DIR, Release::Licenses::CRATE_LIST))).to eq(Release::Licenses.crate_list)
     expect(Release::Licenses.crates.map { |c| "#{c['name']}-#{c['version']}.crate" })
       .to match_array(Release::Crates.locked.map(&:file))
   end

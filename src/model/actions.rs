@@ -224,12 +224,9 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
             ModelAction::PowerLoss { loses_unflushed: true },
         ]);
     }
-    for coordinator in 0..world.coordinators.len() {
+    for (coordinator, simulated) in world.coordinators.iter().enumerate() {
         actions.push(ModelAction::CrashCoordinator(coordinator));
-        if matches!(
-            world.coordinators[coordinator].machine.next_command(),
-            Ok(CoordinatorCommand::Fence(_) | CoordinatorCommand::Send(..))
-        ) {
+        if matches!(simulated.machine.next_command(), Ok(CoordinatorCommand::Fence(_) | CoordinatorCommand::Send(..))) {
             actions.extend([true, false].map(|delivered| ModelAction::LoseMessage { coordinator, delivered }));
         }
     }
@@ -603,7 +600,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             spend_fault(world);
             let node = &mut world.nodes[i];
             let before = std::mem::replace(&mut node.member_state, MemberState::unreadable(String::new()));
-            node.previous_member_state = Some(before).filter(|_| has_previous_copy);
+            node.previous_member_state = has_previous_copy.then_some(before);
         }
         ModelAction::FailAgent(i) => {
             spend_fault(world);

@@ -320,7 +320,7 @@ impl SimWorld {
     pub fn finish_stop(&mut self, i: usize) {
         let SimServerState::Stopping(stop) = self.nodes[i].server else { return };
         let reason = StopReason::FenceOwnerRequest(String::new());
-        self.on_clean_exit(i, stop, Some(&reason).filter(|_| stop != SimStop::External));
+        self.on_clean_exit(i, stop, (stop != SimStop::External).then_some(&reason));
     }
 
     fn on_clean_exit(&mut self, i: usize, stop: SimStop, reason: Option<&StopReason>) {

@@ -58,7 +58,8 @@ impl BasicAuthCredentials {
     /// The `haproxy.cfg` template derives the key from the agent password. Proxies must not have the password itself,
     /// because it allows stopping members.
     pub fn matches_proxy_key(&self, keys: &str) -> bool {
-        let mut known = self.full.iter().map(|known| format!("{:x}", Sha256::digest(format!("proxy:{known}"))));
+        let mut known =
+            self.full.iter().map(|known| base16ct::lower::encode_string(&Sha256::digest(format!("proxy:{known}"))));
         known.any(|known| keys.split(',').any(|key| key.as_bytes().ct_eq(known.as_bytes()).into()))
     }
 }

@@ -180,7 +180,7 @@ impl TransactionAssembler {
         let Some(open) = &mut self.open_transaction else { return Some(BinlogEventRole::Ignored) };
         let ends_transaction = match header.event_type {
             XID_EVENT => {
-                open.seqno = Some(u64::from_le_bytes(read_array(body, 0)?)).filter(|_| self.has_rows);
+                open.seqno = self.has_rows.then_some(u64::from_le_bytes(read_array(body, 0)?));
                 true
             }
             QUERY_EVENT if self.standalone => {

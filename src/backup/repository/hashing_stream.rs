@@ -32,7 +32,7 @@ impl<S> HashingStream<S> {
 
     /// Returns the inner stream, the number of bytes transferred, and their SHA-256 in hex.
     pub(crate) fn finish(self) -> (S, u64, String) {
-        let sha256 = self.hasher.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = base16ct::lower::encode_string(self.hasher.finish().as_ref());
         (self.stream, self.bytes, sha256)
     }
 

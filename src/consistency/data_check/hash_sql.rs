@@ -142,7 +142,7 @@ impl TableLayout {
         let columns: Vec<_> =
             self.columns.iter().map(|c| (&c.name, &c.data_type, &c.collation, c.is_nullable)).collect();
         let digest = Sha256::digest(serde_json::json!([columns, key_columns]).to_string());
-        TableDescription { layout_digest: format!("{digest:x}"), key_columns }
+        TableDescription { layout_digest: base16ct::lower::encode_string(&digest), key_columns }
     }
 
     /// Returns the statement that streams the hash of every row.

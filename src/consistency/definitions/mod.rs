@@ -89,7 +89,7 @@ impl DefinitionMonitor {
         let shared = Arc::clone(&monitor);
         std::thread::Builder::new().name("definitions".into()).spawn(move || {
             let mut last_error = None;
-            for cycle in 0.. {
+            for cycle in 0..=usize::MAX {
                 let error = shared.compare_members(&writer, cycle).err().map(|error| format!("{error:#}"));
                 if let Some(reason) = error.as_ref().filter(|_| error != last_error) {
                     log::info("definitions.comparison_skipped", &[("reason", reason)]);

@@ -101,7 +101,7 @@ pub(super) fn is_admin_account_missing(sql: &mut Conn, admin_user: &str) -> Resu
 }
 
 pub(super) fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    base16ct::lower::encode_string(Sha256::digest(content).split_at(8).0)
 }
 
 /// Maps a file that concurrent DDL has removed to `None`.

@@ -8,10 +8,11 @@ use agent::last_known_good::LAST_KNOWN_GOOD;
 use consistency::schedule::{ALTERED_FILE, CHECKPOINT_FILE, SCHEDULE_FILE};
 use host::agent_api::routes::*;
 use host::state::consistency_file::{CONSISTENCY_RECORD, CONSISTENCY_STATUS};
+use host::state::migrations::SEED_FILE_RECORD;
 use host::state::state_file::StateFile;
 use host::state::state_store as store;
 use protocol::compatibility::Exact;
-use protocol::frozen_samples::{SampleReader, assert_samples_are_read_exactly, frozen_releases};
+use protocol::frozen_samples::{SampleReader, assert_samples_are_read_exactly, frozen_releases, is_earlier_form};
 use protocol::rules::eviction::ViewMembership;
 use protocol::types::arbitrator::ArbitratorStatus;
 use protocol::types::maintenance::LocalMaintenanceRecords;
@@ -48,6 +49,7 @@ fn state_files_and_messages_of_every_release_are_read_exactly() {
         state_file(store::OUTCOME),
         state_file(CONSISTENCY_RECORD),
         state_file(CONSISTENCY_STATUS),
+        state_file(SEED_FILE_RECORD),
         state_file(LAST_KNOWN_GOOD),
         state_file(SCHEDULE_FILE),
         state_file(ALTERED_FILE),
@@ -88,7 +90,8 @@ fn state_files_and_messages_of_every_release_are_read_exactly() {
 
 #[test]
 fn monitoring_that_is_not_understood_spoils_nothing_else() {
-    let samples = fs::read_to_string(frozen_releases()[0].join("messages/observation.jsonl")).unwrap();
+    let release = frozen_releases().into_iter().find(|dir| !is_earlier_form(dir)).unwrap();
+    let samples = fs::read_to_string(release.join("messages/observation.jsonl")).unwrap();
     let sample: Value = serde_json::from_str(samples.lines().next().unwrap()).unwrap();
     let (_, read) = message::<Observation>("observation");
     let original = read(&sample).unwrap();
@@ -101,4 +104,10 @@ fn monitoring_that_is_not_understood_spoils_nothing_else() {
         }
         assert_eq!(understood, original, "{field}");
     }
+}
+
+#[test]
+fn samples_of_both_forms_of_version_1_are_present() {
+    let names: Vec<_> = frozen_releases().iter().map(|dir| dir.file_name().unwrap().to_owned()).collect();
+    assert_eq!(names[..2], ["0.9.0-56a33488", "0.9.0"]);
 }

@@ -16,6 +16,11 @@ use serde_json::Value;
 /// The version of this release.
 pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
+/// Returns the numbers of a release such as `0.10.1-dev`, by which releases are ordered.
+pub fn release_numbers(release: &str) -> Vec<u32> {
+    release.split(['.', '-']).map_while(|part| part.parse().ok()).collect()
+}
+
 /// Name of the field whose content is read tolerantly.
 pub(crate) const TOLERANT_FIELD: &str = "monitoring";
 
@@ -82,36 +87,39 @@ pub struct FileFormat {
     pub written: u32,
     pub readable: RangeInclusive<u32>,
     /// Converts the content of a readable version to the form that the Rust type has in this release.
-    pub convert: fn(u32, Value) -> Value,
+    pub convert: fn(&mut VersionedFile<Value>),
 }
 
 /// The outer form of every persistent JSON file. It can never change, because every release must find the version.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct VersionedFile<T> {
-    version: u32,
+    pub version: u32,
     /// The release that wrote the file.
-    release: String,
-    content: T,
+    pub release: String,
+    pub content: T,
 }
 
 impl FileFormat {
     /// A format that has had only one version.
-    pub const FIRST: FileFormat = FileFormat { written: 1, readable: 1..=1, convert: |_, content| content };
+    pub const FIRST: FileFormat = FileFormat { written: 1, readable: 1..=1, convert: |_| {} };
 
     pub fn wrap<T>(&self, content: T) -> VersionedFile<T> {
         VersionedFile { version: self.written, release: RELEASE.into(), content }
     }
 
-    /// Parses a [`VersionedFile`] exactly. Content that this very release wrote and cannot parse counts as corrupt.
+    /// Parses a [`VersionedFile`] exactly. A release reads all that it or an earlier one wrote, so only the content of a
+    /// later release can be unknown. Other content that cannot be parsed is corrupt.
     pub fn decode<T: Serialize + DeserializeOwned>(&self, json: &[u8]) -> Result<T, DecodeError> {
-        let VersionedFile { version, release, content } = serde_json::from_slice(json).map_err(DecodeError::Corrupt)?;
-        if !self.readable.contains(&version) {
-            let detail = format!("format version {version} instead of {}", self.written);
-            return Err(DecodeError::UnknownFormat(UnknownFormat { release, detail }));
+        let mut file: VersionedFile<Value> = serde_json::from_slice(json).map_err(DecodeError::Corrupt)?;
+        if !self.readable.contains(&file.version) {
+            let detail = format!("format version {} instead of {}", file.version, self.written);
+            return Err(DecodeError::UnknownFormat(UnknownFormat { release: file.release, detail }));
         }
-        match serde_json::from_value((self.convert)(version, content)) {
+        (self.convert)(&mut file);
+        let VersionedFile { release, content, .. } = file;
+        match serde_json::from_value(content) {
             Ok(Exact(content)) => Ok(content),
-            Err(error) if release == RELEASE => Err(DecodeError::Corrupt(error)),
+            Err(error) if release_numbers(&release) <= release_numbers(RELEASE) => Err(DecodeError::Corrupt(error)),
             Err(error) => Err(DecodeError::UnknownFormat(UnknownFormat { release, detail: error.to_string() })),
         }
     }
@@ -131,8 +139,11 @@ mod tests {
 
     #[test]
     fn file_is_read_exactly_or_the_error_names_both_releases() {
-        let rename =
-            |version, content: Value| if version == 1 { json!({ "seqno": content["number"] }) } else { content };
+        let rename = |file: &mut VersionedFile<Value>| {
+            if file.version == 1 {
+                file.content = json!({ "seqno": file.content["number"] });
+            }
+        };
         let format = FileFormat { written: 2, readable: 1..=2, convert: rename };
         let unknown = |detail| format!("release {RELEASE} does not understand what release 7.0.0 wrote ({detail})");
         let rows = [
@@ -143,6 +154,7 @@ mod tests {
             ((2, "7.0.0", json!({ "seqno": 5, "torn": true })), Err(unknown("unknown field `torn`"))),
             ((2, "7.0.0", json!({})), Err(unknown("missing field `seqno`"))),
             ((2, RELEASE, json!({})), Err("it is corrupt: missing field `seqno`".into())),
+            ((2, "0.9.0", json!({})), Err("it is corrupt: missing field `seqno`".into())),
         ];
         check_all_rows(rows, |((version, release, content), expected)| {
             let file = json!({ "version": version, "release": release, "content": content }).to_string();

@@ -266,7 +266,7 @@ fn manifests_and_verifications_of_every_release_are_read_exactly() {
 
 #[test]
 fn backup_and_binlogs_of_every_release_are_authenticated_and_decrypted() {
-    assert!(frozen_releases()[0].join("backup/repository").exists());
+    assert!(frozen_releases()[..2].iter().all(|release| release.join("backup/repository").exists()));
     for dir in frozen_releases()
         .into_iter()
         .map(|release| release.join("backup"))

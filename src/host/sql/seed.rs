@@ -13,6 +13,7 @@ use super::heartbeat::HEARTBEAT_DATABASE;
 use super::privileges::{account, grants_of_role, read_grants, statements_for_role};
 use crate::config::{self, SeedConfig, SeedDatabase, SeedUser};
 use crate::sql::{LossyUtf8Column, query_name_value_pairs, quote_identifier, quote_literal};
+use crate::state::migrations::SEED_FILE_RECORD;
 
 /// The scopes of each account's role. They tell the grants of a former role from an operator's own.
 type RoleScopes = BTreeMap<String, Vec<String>>;
@@ -33,7 +34,7 @@ const TABLES: [(&str, &str); 2] = [
 
 /// Creates missing databases and users. Unless `member` has already applied this `seed_file` to this data, also updates
 /// existing users and drops removed ones. Returns a description of each change, without secrets.
-pub fn apply_seed_file(connection: &mut Conn, seed_file: &Path, member: &str) -> Result<Vec<String>> {
+pub fn apply_seed_file(connection: &mut Conn, seed_file: &Path, member: &str, state_dir: &Path) -> Result<Vec<String>> {
     let wanted: SeedConfig = config::load(seed_file)?;
     let text = std::fs::read(seed_file).with_context(|| format!("could not read {}", seed_file.display()))?;
     let mut changed = seed_databases(connection, &wanted)?;
@@ -45,7 +46,7 @@ pub fn apply_seed_file(connection: &mut Conn, seed_file: &Path, member: &str) ->
     // A damaged record must not keep the member from starting, so it counts as that of a new cluster.
     let (serial, mut scopes): (u64, RoleScopes) = match records.last() {
         Some((_, _, serial, scopes)) => (*serial, serde_json::from_slice(scopes).unwrap_or_default()),
-        None => Default::default(),
+        None => (0, SEED_FILE_RECORD.load(state_dir).ok().flatten().unwrap_or_default().scopes),
     };
     changed.extend(seed_users(connection, &wanted, &scopes, already_applied)?);
     if !already_applied {
@@ -67,7 +68,7 @@ fn digest_with_state_uuid(connection: &mut Conn, seed_text: &[u8]) -> Result<Str
     let status = query_name_value_pairs(connection, "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'")?;
     let (_, state_uuid) = status.first().context("the server reports no state UUID")?;
     let digest = Sha1::new().chain_update(state_uuid).chain_update(seed_text).finalize();
-    Ok(digest.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(base16ct::lower::encode_string(&digest))
 }
 
 fn seed_databases(connection: &mut Conn, wanted: &SeedConfig) -> Result<Vec<String>> {
@@ -187,7 +188,7 @@ pub(crate) fn native_password_hash(password: &str) -> String {
         return String::new();
     }
     let twice = Sha1::digest(Sha1::digest(password.as_bytes()));
-    twice.iter().fold(String::from("*"), |hash, byte| format!("{hash}{byte:02X}"))
+    format!("*{}", base16ct::upper::encode_string(&twice))
 }
 
 #[cfg(test)]

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
-use protocol::compatibility::FileFormat;
 use protocol::types::consistency::{ConsistencyRecord, ConsistencyStatus};
 
+use super::migrations::{CONSISTENCY_RECORD_FORMAT, CONSISTENCY_STATUS_FORMAT};
 use super::state_file::StateFile;
 
 pub const CONSISTENCY_RECORD: StateFile<ConsistencyRecord> =
-    StateFile::safety_data("differences.json", FileFormat::FIRST);
+    StateFile::safety_data("differences.json", CONSISTENCY_RECORD_FORMAT);
 /// A summary of [`CONSISTENCY_RECORD`], which the supervisor and `galera-ctl` read even while the agent is down.
 pub const CONSISTENCY_STATUS: StateFile<ConsistencyStatus> =
-    StateFile::safety_data("consistency.json", FileFormat::FIRST);
+    StateFile::safety_data("consistency.json", CONSISTENCY_STATUS_FORMAT);
 
 /// Reads the agent's persisted [`ConsistencyStatus`]. A missing or corrupt file means that no difference between
 /// members is known.

@@ -4,6 +4,7 @@ pub mod backup_status_file;
 pub mod bosh_delete_intent;
 pub mod consistency_file;
 pub mod journal;
+pub mod migrations;
 pub mod out_of_rotation;
 pub mod server_marker;
 pub mod state_file;

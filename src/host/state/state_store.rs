@@ -15,11 +15,11 @@ use protocol::types::maintenance::{LocalMaintenanceRecords, MaintenanceRecords};
 use serde::{Deserialize, Serialize};
 
 use super::consistency_file::{CONSISTENCY_RECORD, CONSISTENCY_STATUS};
+use super::migrations::MEMBER_STATE_FORMAT;
 use super::state_file::StateFile;
 use crate::clock::BootInstant;
 use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
 
-const MEMBER_STATE_FORMAT: FileFormat = FileFormat::FIRST;
 pub const MEMBER_STATE: StateFile<MemberState> = StateFile::safety_data("member-state.json", MEMBER_STATE_FORMAT);
 /// The member state from before its last change.
 const PREVIOUS_MEMBER_STATE: StateFile<MemberState> =

@@ -75,5 +75,5 @@ pub(super) fn seed_databases(server: &ServerHandle) -> ServerEvent {
 fn apply_seed_file(config: &MemberConfig) -> Result<Vec<String>> {
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
         .context("could not connect to mariadbd for seeding")?;
-    seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.instance)
+    seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.instance, &config.paths.state_dir)
 }

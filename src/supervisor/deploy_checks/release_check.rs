@@ -4,7 +4,7 @@
 //! going back. Before the start, any release can still be deployed instead.
 
 use anyhow::{Result, bail};
-use protocol::compatibility::RELEASE;
+use protocol::compatibility::{RELEASE, release_numbers};
 use protocol::types::observation::PeerStatus;
 
 /// The oldest release that reads everything that this one writes.
@@ -12,9 +12,8 @@ pub const OLDEST_COMPATIBLE_RELEASE: &str = "0.9.0";
 
 /// Fails if a peer runs a release before `oldest`.
 pub fn ensure_peers_compatible(oldest: &str, peers: &[PeerStatus]) -> Result<()> {
-    let numbers = |release: &str| release.split(['.', '-']).map_while(|part| part.parse().ok()).collect::<Vec<u32>>();
     for peer in peers {
-        if let Some(release) = peer.release().filter(|release| numbers(release) < numbers(oldest)) {
+        if let Some(release) = peer.release().filter(|release| release_numbers(release) < release_numbers(oldest)) {
             bail!(
                 "{} runs release {release}, which would not understand release {RELEASE}. Nothing was changed. Deploy \
                  release {oldest} first",

@@ -4,6 +4,7 @@
 mod local_server;
 mod sampler;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -68,12 +69,12 @@ impl StallExecutor {
     }
 
     fn dispatch(&mut self, event: StallEvent) -> Result<()> {
-        let mut next = Some(event);
-        while let Some(event) = next.take() {
+        let mut events = VecDeque::from([event]);
+        while let Some(event) = events.pop_front() {
             let commands = self.watchdog.handle(event, self.origin.elapsed());
             self.publish_stall();
             for command in commands {
-                next = self.execute(command)?;
+                events.extend(self.execute(command)?);
             }
         }
         Ok(())

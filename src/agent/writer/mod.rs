@@ -5,6 +5,7 @@ mod lost_holder;
 mod quorum_watch;
 pub(crate) mod server_gate;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -123,57 +124,64 @@ impl WriterExecutor {
 
     /// Passes `event` to the election, and then the result of each command, until there is none or a command fails.
     fn dispatch(&mut self, event: WriterEvent, facts: &AgentFacts) -> Result<()> {
-        let mut next = Some(event);
-        while let Some(event) = next.take() {
+        let mut events = VecDeque::from([event]);
+        while let Some(event) = events.pop_front() {
             let commands = self.election.handle(event, facts, self.agent.writer.now());
             self.publish_status();
             for command in commands {
-                next = self.execute(command)?;
+                events.extend(self.execute(command)?);
             }
         }
         Ok(())
     }
 
     fn execute(&mut self, command: WriterCommand) -> Result<Option<WriterEvent>> {
-        match command {
-            WriterCommand::ReadServer { reads_view } => {
-                return Ok(self.read_server(reads_view)?.map(WriterEvent::ServerRead));
-            }
-            WriterCommand::PollEpochHistories => {
-                return Ok(Some(WriterEvent::EpochHistoriesPolled(self.poll_epoch_histories())));
-            }
-            WriterCommand::PollPeers(names) => return Ok(Some(WriterEvent::PeersPolled(self.poll_peers(&names)))),
-            WriterCommand::SampleSessions => {
-                return Ok(Some(WriterEvent::SessionsSampled(self.gate()?.sample_sessions()?)));
-            }
-            WriterCommand::ReadCurrentView => {
-                return Ok(Some(WriterEvent::CurrentViewRead(self.gate()?.read_current_view()?)));
-            }
-            WriterCommand::KillSessions(ids) => self.gate()?.kill_sessions(ids)?,
+        Ok(match command {
+            WriterCommand::ReadServer { reads_view } => self.read_server(reads_view)?.map(WriterEvent::ServerRead),
+            WriterCommand::PollEpochHistories => Some(WriterEvent::EpochHistoriesPolled(self.poll_epoch_histories())),
+            WriterCommand::PollPeers(names) => Some(WriterEvent::PeersPolled(self.poll_peers(&names))),
+            WriterCommand::SampleSessions => Some(WriterEvent::SessionsSampled(self.gate()?.sample_sessions()?)),
+            WriterCommand::ReadCurrentView => Some(WriterEvent::CurrentViewRead(self.gate()?.read_current_view()?)),
             WriterCommand::CheckLag => {
                 let result = block_on(self.agent.check_caught_up())?;
                 ensure!(result.is_ok(), "this member has not applied all commits yet");
+                Some(WriterEvent::LagChecked)
             }
             WriterCommand::SetMarker => {
                 let process = self.gate()?.process();
                 self.marker.set(process)?;
+                Some(WriterEvent::MarkerSet)
             }
             WriterCommand::CompareAndSet(view) => {
                 let config = self.config().clone();
                 self.gate()?.claim(&view, &config)?;
+                Some(WriterEvent::RecordReplaced)
             }
-            WriterCommand::Open => self.gate()?.open()?,
-            WriterCommand::OpenForReads => self.gate()?.open_for_reads(),
-            WriterCommand::Suspend => self.gate()?.suspend()?,
-            WriterCommand::Close => self.gate()?.close()?,
-            WriterCommand::RemoveMarker => self.marker.remove()?,
-            WriterCommand::SetEventScheduler(on) => self.gate()?.set_event_scheduler(on)?,
-            WriterCommand::AnnounceHandover => self.announce_handover(),
-            WriterCommand::CountCutOff => drop(self.agent.writer.cut_offs.fetch_add(1, Ordering::Relaxed)),
-            WriterCommand::Log(event) => self.agent.report(event),
+            WriterCommand::Open => self.gate()?.open().map(|()| Some(WriterEvent::Opened))?,
+            WriterCommand::OpenForReads => {
+                self.gate()?.open_for_reads();
+                Some(WriterEvent::Opened)
+            }
+            WriterCommand::Suspend => self.gate()?.suspend().map(|()| Some(WriterEvent::Suspended))?,
+            WriterCommand::Resume => self.gate()?.open().map(|()| Some(WriterEvent::Resumed))?,
+            WriterCommand::Close => self.gate()?.close().map(|()| Some(WriterEvent::Closed))?,
+            WriterCommand::RemoveMarker => self.marker.remove().map(|()| Some(WriterEvent::MarkerRemoved))?,
+            WriterCommand::KillSessions(ids) => self.gate()?.kill_sessions(ids).map(|()| None)?,
+            WriterCommand::SetEventScheduler(on) => self.gate()?.set_event_scheduler(on).map(|()| None)?,
+            WriterCommand::AnnounceHandover => {
+                self.announce_handover();
+                None
+            }
+            WriterCommand::CountCutOff => {
+                self.agent.writer.cut_offs.fetch_add(1, Ordering::Relaxed);
+                None
+            }
+            WriterCommand::Log(event) => {
+                self.agent.report(event);
+                None
+            }
             WriterCommand::Fail(reason) => bail!(reason),
-        }
-        Ok(Some(WriterEvent::Done))
+        })
     }
 
     fn gate(&mut self) -> Result<&mut ServerGate> {

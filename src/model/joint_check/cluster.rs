@@ -70,6 +70,8 @@ pub struct SimMember {
     contact: (bool, Duration),
     election: WriterElection,
     commands: VecDeque<WriterCommand>,
+    /// The results of the commands that have finished, which the election gets after the last one.
+    results: VecDeque<WriterEvent>,
     command_started_at: Duration,
     poll_at: Duration,
     watchdog: StallWatchdog,
@@ -149,6 +151,7 @@ impl SimCluster {
             contact: (true, Duration::ZERO),
             election: new_election(index),
             commands: VecDeque::new(),
+            results: VecDeque::new(),
             command_started_at: Duration::ZERO,
             poll_at: Duration::ZERO,
             watchdog: StallWatchdog::new(name(index), Some(STALLED_MEMBER_TIMEOUT)),
@@ -231,6 +234,7 @@ impl SimCluster {
         if member.has(&[Fault::PowerLoss]) {
             (member.election, member.stall) = (new_election(index), None);
             member.commands.clear();
+            member.results.clear();
         }
         let is_cut_off = member.fault.is_some_and(|(_, since)| self.now >= since + PROXY_EXPIRY)
             && member.has(&[Fault::BlockedSqlPort, Fault::NoNewConnections]);
@@ -468,13 +472,17 @@ impl SimCluster {
                 CommandResult::Failed => {
                     has_failed = true;
                     self.members[index].commands.drain(1..);
+                    self.members[index].results.clear();
                     Some(WriterEvent::Failed)
                 }
             };
             let member = &mut self.members[index];
             member.commands.pop_front();
             member.command_started_at = self.now;
-            if let (Some(event), true) = (event, member.commands.is_empty()) {
+            member.results.extend(event);
+            while self.members[index].commands.is_empty()
+                && let Some(event) = self.members[index].results.pop_front()
+            {
                 self.send_to_election(index, event);
             }
         }
@@ -504,9 +512,9 @@ impl SimCluster {
                     peer.election.expect_change(self.now);
                     peer.poll_at = self.now;
                 }
-                Finished(Some(WriterEvent::Done))
+                Finished(None)
             }
-            WriterCommand::Log(_) | WriterCommand::CountCutOff => Finished(Some(WriterEvent::Done)),
+            WriterCommand::Log(_) | WriterCommand::CountCutOff => Finished(None),
             WriterCommand::ReadServer { .. } if self.members[index].server.is_none() => Finished(None),
             WriterCommand::Fail(_) => Failed,
             _ if self.members[index].has(&[Fault::HungServer]) && self.members[index].server.is_some() => {
@@ -534,8 +542,8 @@ impl SimCluster {
         let (is_blocked, has_stuck_sessions) =
             (member.is_blocked(), member.has(&[Fault::StuckSessions, Fault::HungDisk]));
         let server = member.server.as_mut()?;
-        match command {
-            WriterCommand::ReadServer { reads_view } => {
+        match &command {
+            &WriterCommand::ReadServer { reads_view } => {
                 return finished(WriterEvent::ServerRead(ServerState {
                     has_marker: server.has_marker,
                     is_open: server.access != Access::Closed,
@@ -566,13 +574,23 @@ impl SimCluster {
                 return Some(fail_after(CLOSE_TIMEOUT));
             }
             WriterCommand::Close => server.access = Access::Closed,
-            WriterCommand::Open => server.access = Access::Writable,
+            WriterCommand::Open | WriterCommand::Resume => server.access = Access::Writable,
             WriterCommand::OpenForReads | WriterCommand::Suspend => server.access = Access::Suspended,
             WriterCommand::SetMarker => server.has_marker = true,
             WriterCommand::RemoveMarker => server.has_marker = false,
             _ => {}
         }
-        finished(WriterEvent::Done)
+        Some(CommandResult::Finished(match command {
+            WriterCommand::CheckLag => Some(WriterEvent::LagChecked),
+            WriterCommand::SetMarker => Some(WriterEvent::MarkerSet),
+            WriterCommand::CompareAndSet(_) => Some(WriterEvent::RecordReplaced),
+            WriterCommand::Open | WriterCommand::OpenForReads => Some(WriterEvent::Opened),
+            WriterCommand::Suspend => Some(WriterEvent::Suspended),
+            WriterCommand::Resume => Some(WriterEvent::Resumed),
+            WriterCommand::Close => Some(WriterEvent::Closed),
+            WriterCommand::RemoveMarker => Some(WriterEvent::MarkerRemoved),
+            _ => None,
+        }))
     }
 }
 

@@ -104,14 +104,17 @@ impl Scenario {
         Scenario { member, fault, companion: Companion::Nothing, companion_at: FAULT_AT }
     }
 
-    /// Returns the pause that the guide promises at most. A row names its faults in a comment, optionally with a role.
-    fn documented_bound(&self) -> Duration {
-        let page = include_str!("../../guide/explanation/failover.md");
-        let role = if self.member == WRITER { "writer" } else { "standby" };
-        let tags = [format!(" {:?} ", self.fault), format!(" {:?}:{role} ", self.fault)];
-        let names = |row: &&str| row.split("<!--").nth(1).is_some_and(|it| tags.iter().any(|tag| it.contains(tag)));
-        let cell = page.lines().find(names).and_then(|row| row.trim_end_matches(" s |").rsplit(' ').next());
-        secs(cell.and_then(|number| number.parse().ok()).unwrap_or_else(|| panic!("failover.md lacks {tags:?}")))
+    /// Returns the longest pause that this fault may cause. The guide's page about failover states the same limits.
+    fn pause_limit(&self) -> Duration {
+        secs(match self.fault {
+            Fault::Crash => 1,
+            Fault::PowerLoss | Fault::FullDisk => 8,
+            Fault::Partition => 11,
+            Fault::FullTmpdir | Fault::BlockedSqlPort => 22,
+            Fault::HungServer if self.member == WRITER => 70,
+            Fault::HungServer | Fault::HungDisk | Fault::Lock => 24,
+            Fault::StuckSessions | Fault::NoNewConnections => 33,
+        })
     }
 
     fn inject(&self, cluster: &mut SimCluster) {
@@ -170,10 +173,10 @@ fn single_faults() -> impl Iterator<Item = Scenario> {
 
 // Covers: S9
 #[test]
-fn service_returns_within_the_documented_bound() {
+fn service_returns_within_the_limit_of_each_fault() {
     check_all_rows(single_faults(), |scenario| {
         let outcome = scenario.run();
-        assert!(outcome.outage <= scenario.documented_bound(), "{scenario:?}: {outcome:?}");
+        assert!(outcome.outage <= scenario.pause_limit(), "{scenario:?}: {outcome:?}");
         let must_move = scenario.member == WRITER;
         assert_eq!(outcome.is_first_writer_open, !must_move, "{scenario:?}");
     });
@@ -202,7 +205,7 @@ fn maintenance_mode_suspends_handovers_and_removals_but_not_a_failover() {
         let scenario = Scenario { companion: Companion::Maintenance, companion_at: FAULT_AT - secs(2), ..alone };
         let outcome = scenario.run();
         if scenario.fault.removes_member() {
-            assert!(outcome.outage <= scenario.documented_bound(), "{scenario:?}: {outcome:?}");
+            assert!(outcome.outage <= scenario.pause_limit(), "{scenario:?}: {outcome:?}");
         } else {
             assert!(outcome.is_first_writer_open && !outcome.has_left, "{scenario:?}: {outcome:?}");
         }

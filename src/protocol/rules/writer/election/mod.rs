@@ -2,8 +2,8 @@
 //! [handover timers](super::handover) and the [grace period](super::grace) to each poll of the local server.
 //!
 //! A poll begins with [`WriterEvent::PollDue`]. After each event, the runtime publishes [`WriterElection::status`], and
-//! only then executes the returned commands in order. The result of the last command is the next event. If a
-//! command fails, the runtime skips the rest and sends [`WriterEvent::Failed`].
+//! only then executes the returned commands in order, and sends the event that each one names. If a command fails,
+//! the runtime skips the rest and sends [`WriterEvent::Failed`]. A step ends only with the event of its own command.
 
 #[cfg(test)]
 mod tests;
@@ -89,8 +89,14 @@ pub enum WriterEvent {
     PeersPolled(Vec<WriterStatus>),
     SessionsSampled(SessionSample),
     CurrentViewRead(WriterView),
-    /// A command whose documentation names no other result has succeeded.
-    Done,
+    LagChecked,
+    MarkerSet,
+    RecordReplaced,
+    Opened,
+    Suspended,
+    Resumed,
+    Closed,
+    MarkerRemoved,
     Failed,
     /// A poll has ended without a connection to the server.
     Disconnected {
@@ -98,7 +104,8 @@ pub enum WriterEvent {
     },
 }
 
-/// All commands of one poll use one SQL connection, so none can reach a restarted server.
+/// All commands of one poll use one SQL connection, so none can reach a restarted server. A command that names no event
+/// sends none.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriterCommand {
     /// Connect if necessary, and send `ServerRead`. Has no result if the server accepts no connections yet.
@@ -112,18 +119,25 @@ pub enum WriterCommand {
     /// Send `SessionsSampled`.
     SampleSessions,
     KillSessions(Vec<u64>),
+    /// Send `LagChecked`, or fail if the server lags.
     CheckLag,
+    /// Send `MarkerSet`.
     SetMarker,
-    /// Replace the record of this view with the next term.
+    /// Replace the record of this view with the next term, and send `RecordReplaced`.
     CompareAndSet(WriterView),
     /// Apply every earlier commit, and send `CurrentViewRead`.
     ReadCurrentView,
+    /// Make the server accept writes, and send `Opened`.
     Open,
-    /// Make the server count as open, but leave it read-only.
+    /// Make the server count as open, but leave it read-only, and send `Opened`.
     OpenForReads,
-    /// Make the open server refuse writes until the next `Open`.
+    /// Make the open server refuse writes, and send `Suspended`.
     Suspend,
+    /// Make the suspended server accept writes, and send `Resumed`.
+    Resume,
+    /// Send `Closed`.
     Close,
+    /// Send `MarkerRemoved`.
     RemoveMarker,
     SetEventScheduler(bool),
     /// Make the peers poll frequently.
@@ -135,7 +149,7 @@ pub enum WriterCommand {
     Fail(&'static str),
 }
 
-/// The work of which the next [`WriterEvent::Done`] reports a part.
+/// The action that the current poll is carrying out.
 #[derive(Debug, Clone)]
 enum Work {
     Nothing,
@@ -149,7 +163,6 @@ enum Work {
         current: usize,
         reason: String,
     },
-    LogOnSuccess(LogEvent),
 }
 
 /// The local member's part in the election. All times are offsets from the same starting instant.
@@ -227,7 +240,14 @@ impl WriterElection {
             }
             WriterEvent::SessionsSampled(sample) => self.on_sessions_sampled(&sample),
             WriterEvent::CurrentViewRead(view) => self.confirm_claim(&view),
-            WriterEvent::Done => self.on_done(),
+            WriterEvent::LagChecked => self.on_step_done(WriterStep::CheckLag),
+            WriterEvent::MarkerSet => self.on_step_done(WriterStep::SetMarker),
+            WriterEvent::RecordReplaced => self.on_step_done(WriterStep::CompareAndSet),
+            WriterEvent::Opened => self.on_step_done(WriterStep::OpenServer),
+            WriterEvent::Closed => self.on_step_done(WriterStep::CloseServer),
+            WriterEvent::MarkerRemoved => self.on_step_done(WriterStep::RemoveMarker),
+            WriterEvent::Suspended => self.commands.push(WriterCommand::Log(LogEvent::error("writer.suspended", &[]))),
+            WriterEvent::Resumed => self.commands.push(WriterCommand::Log(LogEvent::info("writer.resumed", &[]))),
             WriterEvent::Failed => self.on_failed(),
             WriterEvent::Disconnected { has_marker } => self.on_disconnected(has_marker),
         }
@@ -395,14 +415,8 @@ impl WriterElection {
             (false, false) => self.commands.push(WriterCommand::SetEventScheduler(true)),
             // A schema change blocks writes anyway, and cannot be killed.
             (false, true) if agent.own.is_some_and(|own| own.disk.is_ddl_in_progress()) => {}
-            (false, true) => {
-                self.commands.push(WriterCommand::Suspend);
-                self.work = Work::LogOnSuccess(LogEvent::error("writer.suspended", &[]));
-            }
-            (true, false) if self.status.read_only == ReadOnlyMode::Off => {
-                self.commands.push(WriterCommand::Open);
-                self.work = Work::LogOnSuccess(LogEvent::info("writer.resumed", &[]));
-            }
+            (false, true) => self.commands.push(WriterCommand::Suspend),
+            (true, false) if self.status.read_only == ReadOnlyMode::Off => self.commands.push(WriterCommand::Resume),
             (true, _) => {}
         }
     }
@@ -480,22 +494,23 @@ impl WriterElection {
             return self.commands.push(WriterCommand::Fail("another member claimed the role first"));
         }
         self.set_view(Some(current), self.server.is_suspended);
-        self.on_done();
+        self.on_step_done(WriterStep::ConfirmClaim);
     }
 
-    fn on_done(&mut self) {
-        match std::mem::replace(&mut self.work, Work::Nothing) {
-            Work::Steps { action, current, reason } => {
-                match action.steps().get(current) {
-                    Some(WriterStep::OpenServer) => self.on_opened(),
-                    Some(WriterStep::RemoveMarker) => self.on_closed(&reason),
-                    _ => {}
-                }
-                self.begin_step(action, current + 1, reason);
+    fn on_step_done(&mut self, step: WriterStep) {
+        let (action, current, reason) = match &self.work {
+            Work::Steps { action, current, reason } if action.steps().get(*current) == Some(&step) => {
+                (action.clone(), *current, reason.clone())
             }
-            Work::LogOnSuccess(event) => self.commands.push(WriterCommand::Log(event)),
-            Work::Nothing | Work::Grace { .. } => {}
+            _ => return self.commands.push(WriterCommand::Fail("a step has ended that was not in progress")),
+        };
+        self.work = Work::Nothing;
+        match step {
+            WriterStep::OpenServer => self.on_opened(),
+            WriterStep::RemoveMarker => self.on_closed(&reason),
+            _ => {}
         }
+        self.begin_step(action, current + 1, reason);
     }
 
     fn on_opened(&mut self) {

@@ -101,7 +101,7 @@ impl Agent {
     /// Begins to claim the role of a lost writer, and lets `step_count` steps succeed. Returns the last commands.
     fn claim(&mut self, step_count: usize) -> Vec<WriterCommand> {
         let first = self.poll(ServerState { is_lost_holder_closed: true, ..closed(0, &[1, 2]) });
-        (0..step_count).fold(first, |_, _| self.send(Done))
+        [LagChecked, MarkerSet, RecordReplaced].into_iter().take(step_count).fold(first, |_, event| self.send(event))
     }
 
     /// Polls every 200 ms, and returns the time in milliseconds of the first poll that ends with `awaited`.
@@ -185,12 +185,12 @@ fn standby_opens_after_the_lost_writer_delay_and_a_confirmed_claim() {
     assert!(agent.polls_fast());
     assert_eq!(agent.at(11_999).poll(server.clone()), [SetEventScheduler(false)]);
     assert_eq!((agent.at(12_000).poll(server), agent.status().phase), (vec![CheckLag], WriterPhase::Closed));
-    assert_eq!((agent.send(Done), agent.status().phase), (vec![SetMarker], WriterPhase::Opening));
-    assert_eq!(agent.send(Done), [CompareAndSet(view(7, 0, &[1, 2]))]);
-    assert_eq!(agent.send(Done), [ReadCurrentView]);
+    assert_eq!((agent.send(LagChecked), agent.status().phase), (vec![SetMarker], WriterPhase::Opening));
+    assert_eq!(agent.send(MarkerSet), [CompareAndSet(view(7, 0, &[1, 2]))]);
+    assert_eq!(agent.send(RecordReplaced), [ReadCurrentView]);
     assert_eq!(agent.send(CurrentViewRead(view(8, 1, &[1, 2]))), [Open]);
     assert_eq!(agent.status().phase, WriterPhase::Opening);
-    assert_eq!(logged(&agent.send(Done)).unwrap(), "writer.opened, 8, mysql/0, false");
+    assert_eq!(logged(&agent.send(Opened)).unwrap(), "writer.opened, 8, mysql/0, false");
     assert_eq!((agent.status().phase, agent.status().term), (WriterPhase::Open, Some(8)));
 }
 
@@ -342,8 +342,8 @@ fn server_without_the_role_closes_before_its_marker_is_removed() {
         let mut agent = Agent::writer();
         change(&mut agent);
         assert_eq!((agent.poll(server), agent.status().phase), (expected.to_vec(), WriterPhase::Closing), "{reason}");
-        assert_eq!((agent.send(Done), agent.status().phase), (vec![RemoveMarker], WriterPhase::Closing));
-        let line = logged(&agent.send(Done)).unwrap();
+        assert_eq!((agent.send(Closed), agent.status().phase), (vec![RemoveMarker], WriterPhase::Closing));
+        let line = logged(&agent.send(MarkerRemoved)).unwrap();
         assert!(line.starts_with(&format!("writer.closed, {reason}")), "{line}");
         assert_eq!(agent.status().phase, WriterPhase::Closed);
     });
@@ -367,9 +367,9 @@ fn writes_are_suspended_while_a_full_member_cannot_leave() {
     };
     let rows: [(Change, _, _, &[_], _); 6] = [
         (|_| (), false, false, &[SetEventScheduler(true)], None),
-        (|_| (), false, true, &[Suspend], Some("writer.suspended")),
+        (|_| (), false, true, &[Suspend], Some((Suspended, "writer.suspended"))),
         (|_| (), true, true, &[], None),
-        (|_| (), true, false, &[Open], Some("writer.resumed")),
+        (|_| (), true, false, &[Resume], Some((Resumed, "writer.resumed"))),
         (in_ddl, false, true, &[], None),
         (|agent| agent.election.settings.single_writer = false, false, true, &[SetEventScheduler(true)], None),
     ];
@@ -377,7 +377,9 @@ fn writes_are_suspended_while_a_full_member_cannot_leave() {
         let mut agent = Agent { must_suspend_writes, ..Agent::writer() };
         change(&mut agent);
         assert_eq!(agent.poll(ServerState { is_suspended, ..open() }), expected);
-        assert_eq!(logged(&agent.send(Done)).as_deref(), event);
+        if let Some((result, line)) = event {
+            assert_eq!(logged(&agent.send(result)).unwrap(), line);
+        }
     });
 }
 
@@ -385,19 +387,19 @@ fn writes_are_suspended_while_a_full_member_cannot_leave() {
 fn read_only_mode_is_in_force_from_a_new_claim_until_the_record_ends_it() {
     let (mut agent, requested) = (Agent::writer(), open_with_read_only_request());
     assert!(agent.await_command(&Close, &requested, &SessionSample::default()).is_some());
-    assert_eq!(agent.send(Done), [RemoveMarker]);
-    agent.send(Done);
+    assert_eq!(agent.send(Closed), [RemoveMarker]);
+    agent.send(MarkerRemoved);
     assert_eq!(agent.poll(ServerState { has_marker: false, is_open: false, ..requested }), [CheckLag]);
-    for _ in 0..3 {
-        agent.send(Done);
+    for event in [LagChecked, MarkerSet, RecordReplaced] {
+        agent.send(event);
     }
     let claimed = read_only(view(8, 1, &[0, 1, 2]));
     assert_eq!(agent.send(CurrentViewRead(claimed.clone())), [OpenForReads]);
     assert_eq!(agent.status().read_only, ReadOnlyMode::Requested);
-    agent.send(Done);
+    agent.send(Opened);
     assert_eq!(agent.poll(ServerState { view: Some(claimed), is_suspended: true, ..open() }), []);
     assert_eq!((agent.status().read_only, agent.status().phase), (ReadOnlyMode::InForce, WriterPhase::Open));
-    assert_eq!(agent.poll(ServerState { is_suspended: true, ..open() }), [Open]);
+    assert_eq!(agent.poll(ServerState { is_suspended: true, ..open() }), [Resume]);
 }
 
 #[test]
@@ -413,8 +415,8 @@ fn switchover_holds_new_clients_and_closes_for_its_successor() {
     assert_eq!(agent.status().phase, WriterPhase::Closing);
     agent.at(400).poll(open());
     assert_eq!(agent.send(SessionsSampled(SessionSample::default())), [Close]);
-    assert_eq!(agent.send(Done), [RemoveMarker]);
-    let commands = agent.send(Done);
+    assert_eq!(agent.send(Closed), [RemoveMarker]);
+    let commands = agent.send(MarkerRemoved);
     assert_eq!(commands[0], AnnounceHandover);
     assert_eq!(logged(&commands).unwrap(), "writer.closed, a switchover was requested, mysql/2");
     agent.poll(closed(1, &[0, 1, 2]));
@@ -472,7 +474,8 @@ fn handover_after_a_fault_has_a_deadline_unless_the_writer_stays_by_choice() {
     };
     let lose_role: Change = |agent| {
         agent.await_close();
-        (0..2).for_each(|_| drop(agent.send(Done)));
+        agent.send(Closed);
+        agent.send(MarkerRemoved);
         (0..2).for_each(|_| drop(agent.poll(closed(2, &[0, 1, 2]))));
     };
     let without_proxies: Change = |agent| {
@@ -511,4 +514,16 @@ fn writer_that_fails_to_close_takes_clients_again_unless_it_may_still_leave() {
     assert_eq!((agent.poll(open()), agent.status().phase), (vec![], WriterPhase::Closing));
     agent.stall = Some(WriteStall { removal: Removal::Refused(RemovalRefused::Quorum), ..WriteStall::default() });
     assert_eq!((agent.at(5000).poll(open()), agent.status().phase), (vec![SetEventScheduler(true)], WriterPhase::Open));
+}
+
+#[test]
+fn claim_is_confirmed_by_nothing_but_the_current_view() {
+    let others = [LagChecked, MarkerSet, RecordReplaced, Opened, Suspended, Resumed, Closed, MarkerRemoved];
+    check_all_rows(others, |event| {
+        let mut agent = Agent::standby();
+        assert_eq!(agent.claim(3), [ReadCurrentView]);
+        let commands = agent.send(event);
+        assert!(matches!(commands[..], [Fail(_) | Log(_)]), "{commands:?}");
+        assert_eq!(agent.status().phase, WriterPhase::Opening);
+    });
 }

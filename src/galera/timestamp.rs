@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use chrono::format::{self, Parsed, StrftimeItems};
+use chrono::{FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, Offset, Utc};
 use serde::{Deserialize, Serialize};
 
 /// A point in time, in milliseconds since the Unix epoch.
@@ -20,49 +22,32 @@ impl Timestamp {
     pub fn parse(text: &str) -> Option<Timestamp> {
         // RFC 3339 allows a lowercase `t` and `z`.
         let text = text.trim().to_ascii_uppercase();
-        let (local, offset_millis) = split_utc_offset(&text)?;
-        let padded = match local.bytes().filter(u8::is_ascii_digit).count() {
-            8 => format!("{local} 00:00:00"),
-            12 => format!("{local}:00"),
-            _ => local.to_owned(),
+        let (date, rest) = NaiveDate::parse_and_remainder(&text, "%F").ok()?;
+        let (time, zone) = match rest.strip_prefix(['T', ' ']) {
+            Some(clock) => ["%T%.f", "%R"].iter().find_map(|form| NaiveTime::parse_and_remainder(clock, form).ok())?,
+            None => (NaiveTime::MIN, rest),
         };
-        // humantime ignores whatever follows the fraction, which would silently drop a time zone.
-        if padded.split_once('.').is_some_and(|(_, fraction)| !fraction.bytes().all(|b| b.is_ascii_digit())) {
-            return None;
-        }
-        let local = Timestamp::from(humantime::parse_rfc3339_weak(&padded).ok()?);
-        local.0.checked_add_signed(-offset_millis).map(Timestamp)
+        let offset = if zone.is_empty() { Utc.fix() } else { parse_utc_offset(zone)? };
+        Timestamp::from_local(date.and_time(time), offset)
+    }
+
+    fn from_local(local: NaiveDateTime, offset: FixedOffset) -> Option<Timestamp> {
+        local.and_local_timezone(offset).single()?.timestamp_millis().try_into().ok().map(Timestamp)
     }
 
     /// Splits a log line into its leading timestamp and the rest. Accepts `2017-10-21 21:57:32 1 [Note] ...`,
     /// `171021 21:56:54 mysqld_safe ...` and this release's RFC 3339 format. MariaDB pads the hour with a space.
     /// An offset such as `+02:00` or `+0200` is applied. A time without one is taken to be UTC.
     pub fn parse_log_prefix(line: &str) -> Option<(Timestamp, &str)> {
-        let short = |line: &'_ str| -> Option<(String, usize)> {
-            let (date, clock) = (line.get(..6)?, line.get(7..15)?);
-            date.bytes().all(|b| b.is_ascii_digit()).then_some(())?;
-            let (year, month, day) = (date.get(..2)?, date.get(2..4)?, date.get(4..6)?);
-            Some((format!("20{year}-{month}-{day} {}", clock.replace(' ', "0")), 15))
-        };
-        let long = |line: &'_ str| -> Option<(String, usize)> {
-            let clock = line.get(11..19)?;
-            Some((format!("{} {}", line.get(..10)?, clock.replace(' ', "0")), 19))
-        };
-        let (text, mut end) = long(line).filter(|(t, _)| Timestamp::parse(t).is_some()).or_else(|| short(line))?;
-        let mut timestamp = Timestamp::parse(&text)?;
-        let fraction = line.get(end..)?.strip_prefix('.').unwrap_or_default();
-        let fraction: String = fraction.chars().take_while(char::is_ascii_digit).collect();
-        if !fraction.is_empty() {
-            end += 1 + fraction.len();
-            let millis: String = fraction.chars().chain("000".chars()).take(3).collect();
-            timestamp.0 += millis.parse::<u64>().unwrap_or_default();
+        // chrono would skip the indentation of a continuation line.
+        if !line.starts_with(|first: char| first.is_ascii_digit()) {
+            return None;
         }
-        let rest = line.get(end..).unwrap_or_default();
+        let forms = ["%F %T%.f", "%FT%T%.f", "%y%m%d %T"];
+        let (local, rest) = forms.iter().find_map(|form| NaiveDateTime::parse_and_remainder(line, form).ok())?;
         let (zone, after_zone) = rest.split_once(' ').unwrap_or((rest, ""));
-        if let Some(offset_millis) = parse_log_utc_offset(zone) {
-            return Some((Timestamp(timestamp.0.checked_add_signed(-offset_millis)?), after_zone.trim_start()));
-        }
-        Some((timestamp, rest.strip_prefix('Z').unwrap_or(rest).trim_start()))
+        let (offset, rest) = parse_utc_offset(zone).map_or((Utc.fix(), rest), |offset| (offset, after_zone));
+        Some((Timestamp::from_local(local, offset)?, rest.trim_start()))
     }
 
     pub fn saturating_sub(self, duration: Duration) -> Timestamp {
@@ -85,25 +70,11 @@ impl Timestamp {
     }
 }
 
-/// Splits a trailing `Z`, `+HH:MM` or `-HH:MM` off a time, and returns the rest with the offset east of UTC in
-/// milliseconds. Returns `None` if the offset is malformed.
-fn split_utc_offset(text: &str) -> Option<(&str, i64)> {
-    const DATE_LEN: usize = "2026-11-21".len();
-    let Some(sign_at) = text.rfind(['+', '-']).filter(|at| *at >= DATE_LEN) else {
-        return Some((text.strip_suffix('Z').unwrap_or(text), 0));
-    };
-    let (local, offset) = text.split_at(sign_at);
-    let (hours, minutes) = offset.get(1..)?.split_once(':')?;
-    let two_digits = |field: &str, max: i64| field.parse::<i64>().ok().filter(|n| field.len() == 2 && *n <= max);
-    let millis = (two_digits(hours, 23)? * 60 + two_digits(minutes, 59)?) * 60_000;
-    (!local.ends_with('Z')).then_some((local, if offset.starts_with('-') { -millis } else { millis }))
-}
-
-/// Parses `+02:00`, or `+0200` as journalctl prints it, into milliseconds east of UTC.
-fn parse_log_utc_offset(zone: &str) -> Option<i64> {
-    let (hours, minutes) = zone.split_at_checked(3).filter(|_| zone.starts_with(['+', '-']))?;
-    let (_, millis) = split_utc_offset(&format!("1970-01-01{hours}:{}", minutes.trim_start_matches(':')))?;
-    Some(millis)
+/// Parses `Z`, `+02:00`, `+0200` or `+02`.
+fn parse_utc_offset(zone: &str) -> Option<FixedOffset> {
+    let mut parsed = Parsed::new();
+    format::parse(&mut parsed, zone, StrftimeItems::new("%#z")).ok()?;
+    parsed.to_fixed_offset().ok()
 }
 
 impl From<SystemTime> for Timestamp {
@@ -185,8 +156,11 @@ mod tests {
             ("2026-12-26T12:25:03-00:00", Some("2026-12-26T12:25:03.000Z")),
             ("2026-12-26t12:25:03z", Some("2026-12-26T12:25:03.000Z")),
             ("2026-12-27T02:10:03.123456789012+13:45", Some("2026-12-26T12:25:03.123Z")),
-            ("2026-12-26T14:25:03.120+0200", None),
-            ("2026-12-26T14:25:03.120+02", None),
+            ("2026-12-26T14:25:03.120+0200", Some("2026-12-26T12:25:03.120Z")),
+            ("2026-12-26 14:25:03 +02", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26+02:00", Some("2026-12-25T22:00:00.000Z")),
+            ("2026-12-26T14:25:61", None),
+            ("26-12-26T14:25", None),
             ("2026-12-26T14:25:03.120+24:00", None),
             ("2026-12-26T14:25:03.120+02:60", None),
             ("2026-12-26T14:25:03.120Z+02:00", None),

@@ -5,9 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
-use host::agent_api::client::block_on;
+use host::agent_api::client::{block_on, http_client_builder};
 use host::agent_api::routes::{INSTANCE_ID_HEADER, WRITER, WRITER_WAIT, WriterQuery, WriterStatusResponse};
-use host::agent_api::tls::install_crypto_provider;
 use host::program::watchdog;
 
 use super::config::{BackendMember, ProxyConfig};
@@ -26,12 +25,9 @@ pub fn watch_agent(
     reaches_sql: Arc<AtomicBool>,
     on_report: impl Fn(AgentReport) -> bool + Send + 'static,
 ) -> Result<()> {
-    install_crypto_provider();
-    let client = reqwest::Client::builder()
+    let client = http_client_builder()
         .unix_socket(config.run_dir.join(format!("agent-{}.sock", member.server_id)))
         .timeout(REQUEST_TIMEOUT)
-        .no_proxy()
-        .tls_certs_only([])
         .build()?;
     let (instance_id, name) = (member.id.clone(), format!("agent-watch-{}", member.server_id));
     std::thread::Builder::new().name("agent-watch".into()).spawn(move || {

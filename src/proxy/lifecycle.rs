@@ -2,11 +2,10 @@
 
 use std::fmt::Display;
 use std::fs::File;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use host::agent_api::client::{block_on, http_client_builder};
 use host::log;
 use host::mariadbd::wait_for_exit;
 use nix::fcntl::{Flock, FlockArg};
@@ -16,6 +15,8 @@ use super::config::ProxyConfig;
 use super::haproxy;
 use super::supervisor::stop_haproxy;
 
+/// Body of the proxy's health page while it accepts clients of the writer port.
+const HEALTHY_BODY: &str = "ok";
 /// Extra time that HAProxy gets to exit beyond its `hard-stop-after`, which is set to `drain.timeout`.
 const HARD_STOP_MARGIN: Duration = Duration::from_secs(5);
 /// Timeout for a started or reloaded HAProxy to answer.
@@ -126,21 +127,31 @@ pub fn wait_for_startup(config: &ProxyConfig) -> Result<String> {
 
 /// Returns whether this proxy accepts clients of the writer port.
 pub fn is_healthy(config: &ProxyConfig) -> bool {
-    /// Body of the proxy's health page if it does. Must match `haproxy.cfg`.
-    const HEALTHY_BODY: &str = "ok";
     fetch_health_page(config.health_port).is_some_and(|body| body.trim() == HEALTHY_BODY)
 }
 
 fn fetch_health_page(port: u16) -> Option<String> {
-    let address = std::net::SocketAddr::from((std::net::Ipv4Addr::LOCALHOST, port));
-    let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2)).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(2))).ok()?;
-    stream.write_all(b"GET / HTTP/1.0\r\n\r\n").ok()?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).ok()?;
-    response.rsplit("\r\n\r\n").next().map(str::to_owned)
+    let client = http_client_builder().timeout(Duration::from_secs(2)).build().ok()?;
+    block_on(async { client.get(format!("http://127.0.0.1:{port}/")).send().await?.text().await }).ok()?.ok()
 }
 
 pub fn write_drain_log(config: &ProxyConfig, message: impl Display) {
     log::write_drain_log(&config.log_dir, &config.instance, message);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rendered_job_has_the_health_page_that_is_fetched() {
+        let config: ProxyConfig = host::config::parse(include_str!("../../spec/golden/galera-proxy.json")).unwrap();
+        let default = include_str!("../../spec/golden/haproxy.cfg");
+        assert!(
+            default.lines().any(|line| line.contains("bind ") && line.contains(&format!(":{}", config.health_port)))
+        );
+        for haproxy_config in [default, include_str!("../../spec/golden/haproxy-everything.cfg")] {
+            assert!(haproxy_config.contains(&format!("status 200 content-type text/plain string \"{HEALTHY_BODY}\"")));
+        }
+    }
 }

@@ -380,20 +380,19 @@ fn build_client(
     address: SocketAddr,
     connect_timeout: Duration,
 ) -> Result<reqwest::Client> {
-    tls::install_crypto_provider();
-    // Ignore proxy environment variables, trust only the configured CA (the system roots are not loaded), and follow no
-    // redirects, which could leak the password.
-    let builder = reqwest::Client::builder()
-        .connect_timeout(connect_timeout)
-        .no_proxy()
-        .redirect(Policy::none())
-        .tls_certs_only([])
-        .resolve(url_host(tls, member), address);
+    let builder = http_client_builder().connect_timeout(connect_timeout).resolve(url_host(tls, member), address);
     let builder = match tls {
         None => builder,
         Some(tls) => with_tls(builder, tls)?,
     };
     Ok(builder.build()?)
+}
+
+/// Begins a client that ignores proxy environment variables, trusts no system CA, and follows no redirects, which could
+/// leak a password.
+pub fn http_client_builder() -> reqwest::ClientBuilder {
+    tls::install_crypto_provider();
+    reqwest::Client::builder().no_proxy().redirect(Policy::none()).tls_certs_only([])
 }
 
 /// Returns the host name in the URLs of a member's agent. All agent certificates share one server name.

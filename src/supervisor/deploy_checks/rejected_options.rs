@@ -139,6 +139,20 @@ mod tests {
     }
 
     #[test]
+    fn provider_options_are_found_in_the_rendered_files() {
+        let files = [
+            include_str!("../../../spec/golden/my.cnf"),
+            include_str!("../../../spec/golden/my-everything.cnf"),
+            include_str!("../../../spec/golden/my-single-node.cnf"),
+            include_str!("../../../spec/golden/my-tls.cnf"),
+        ];
+        for my_cnf in files {
+            let options = find_provider_options(my_cnf).unwrap();
+            assert!(options.starts_with("cert.optimistic_pa=no;") && !options.ends_with('"'), "{options}");
+        }
+    }
+
+    #[test]
     fn other_messages_reject_no_option() {
         for output in ["0 [Warning] mariadbd: unknown variable 'loose_x=1'", "0 [ERROR] Failed to rename 'a' to 'b'"] {
             assert_eq!(find_rejected_server_option(MY_CNF, output), None, "{output}");

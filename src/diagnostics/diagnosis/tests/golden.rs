@@ -80,7 +80,7 @@ fn golden_path(code: &str) -> PathBuf {
 }
 
 /// Compares `text` with the golden file for `code`. The file's first line names the one test case that it covers; other
-/// cases with the same code are skipped.
+/// cases with the same code are skipped. Fails if the file is missing.
 pub(super) fn assert_matches_golden(code: &str, case: &str, text: &str) {
     let (path, text) = (
         golden_path(code),
@@ -92,8 +92,8 @@ pub(super) fn assert_matches_golden(code: &str, case: &str, text: &str) {
     }
     if std::env::var_os("GOLDEN").is_some() {
         std::fs::write(path, text).unwrap();
-    } else if let Some(golden) = golden {
-        assert_eq!(text, golden, "{code}");
+    } else {
+        assert_eq!(Some(text), golden, "{}", path.display());
     }
 }
 

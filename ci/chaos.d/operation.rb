@@ -34,8 +34,6 @@ module Chaos
 
     # Each block of ten seeds has every kind once.
     def self.draw(seed)
-      return if seed < FIRST_OPERATION_SEED
-
       round, place = seed.divmod(KINDS.size)
       KINDS.shuffle(random: Random.new(round))[place]
     end

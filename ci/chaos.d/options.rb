@@ -3,10 +3,6 @@
 module Chaos
   SEEDS_PER_CLUSTER = 5
   PASSWORD = 'chaos'
-  # First seed with a BOSH operation, DNS links and topology faults.
-  FIRST_OPERATION_SEED = 20_000
-  # First seed that always has proxies and can draw the `eviction` fault.
-  FIRST_EVICTION_SEED = 50_000
   DNS_LINKS = File.join(__dir__, 'dns-links.yml')
 
   # The cluster configuration for a seed. Consecutive seeds share a configuration, and so a lab, because deploying takes
@@ -18,12 +14,10 @@ module Chaos
       random = Random.new(seed / SEEDS_PER_CLUSTER)
       count = members || [3, 3, 3, 3, 3, 2, 2, 4, 5].sample(random: random)
       tls = random.rand < 0.25
-      # An unused draw. Without it, recorded seeds would get other configurations.
-      random.rand unless tls
       new(members: count, tls: tls, arbitrator: random.rand < 0.5 && count == 2,
-          proxy: random.rand < 0.25 || seed >= FIRST_EVICTION_SEED,
+          proxy: random.rand < 0.75,
           recovery: random.rand < 0.15 ? 'errand' : 'provable',
-          links: links || (seed >= FIRST_OPERATION_SEED && random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops,
+          links: links || (random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops,
           extra_properties: properties)
     end
 

@@ -3,6 +3,8 @@
 require 'time'
 require_relative '../lab.d/lab'
 require_relative 'accepted_losses'
+require_relative 'applier_load'
+require_relative 'binlog_check'
 require_relative 'options'
 require_relative 'schedule'
 require_relative 'workload'
@@ -40,12 +42,13 @@ module Chaos
 
     def failed? = @failures.any?
 
-    def call(backups: false, transactions: false, votes: false)
+    def call(backups: false, transactions: false, votes: false, appliers: false)
       await_health('the initial cluster to be healthy', 90)
       Workload.prepare(@lab)
       @workload.start
       # Most votes end in an SST or two, after which a member takes minutes to catch up with busy clients.
-      @transactions = Transactions.new(@lab, pause: votes ? 0.4 : 0.02).tap(&:start) if transactions
+      @transactions = Transactions.new(@lab, pause: votes || appliers ? 0.4 : 0.02).tap(&:start) if transactions
+      @binlog_check, @applier_load = BinlogCheck.new(@lab), ApplierLoad.new(@lab).tap(&:start) if appliers
       sleep 1
       perform_operation if @operation
       return self if failed?
@@ -63,11 +66,14 @@ module Chaos
       check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
       @workload.stop
       @transactions&.stop
+      @applier_load&.stop
       may_be_read_only = @schedule.items.any? { |item| item.how == 'full_disk' }
       @failures.concat(@transactions.failures(may_be_read_only: may_be_read_only)) if transactions && @seconds
       accept_forced_bootstraps
       @failures.concat(@invariants.check(@accepted_losses).failures) if @seconds
       @failures.concat(@operator.refusals, @positions.failures)
+      @failures.concat(@applier_load.failures(@server_logs)) if appliers
+      @failures.concat(@binlog_check.failures) if appliers && @failures.empty?
       @failures.concat(@backup_check.failures) if backups && @failures.empty?
       self
     rescue Lab::Error, SystemCallError => e
@@ -76,6 +82,7 @@ module Chaos
     ensure
       @workload.stop
       @transactions&.stop
+      @applier_load&.stop
       @positions&.stop
       # Do not record an interrupted run as a pass.
       record_result if failed? || !$!
@@ -301,7 +308,7 @@ module Chaos
         facts << "#{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer"
       end
       facts << "a missed vote, with #{@missed_vote.outcome}" if @missed_vote&.outcome
-      facts << @backup_check
+      facts.push(@backup_check, @applier_load, @binlog_check)
       "seed #{@seed}: ok, #{facts.compact.map(&:to_s).join(', ')} (#{(Time.now - @started_at).round} s total)"
     end
 

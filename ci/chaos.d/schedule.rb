@@ -55,8 +55,6 @@ module Chaos
       'bulk' => [5, :one, %w[insert update delete], 0],
       'out-of-memory' => [4, :few, nil, 2..6]
     }.freeze
-    # First seed that can draw each newer fault, so that older seeds still reproduce what they found.
-    FIRST_SEED = { 'out-of-memory' => 3000, 'triggered' => 17_000 }.freeze
     # Faults that take away a member's disk or VM. They must not overlap on one member.
     EXCLUSIVE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all
                    deploy scale
@@ -71,23 +69,20 @@ module Chaos
 
     def self.draw(seed, options)
       random = Random.new(seed)
-      kinds = KINDS.reject { |fault, _| seed < FIRST_SEED.fetch(fault, 0) }
       items, at = [], 1.0
       count = 3 + random.rand(5)
       100.times do
         break if items.size == count
 
-        item = item(random, kinds, options.members, at)
+        item = item(random, KINDS, options.members, at)
         next unless fits?(item, items)
 
         items << item
         at = (at + [0.1, 0.3, 1.0, 2.5, 5.0].sample(random: random)).round(1)
       end
-      if seed >= FIRST_SEED['triggered'] && random.rand < 0.75
-        items += triggered_outage(random, options.members, items.map(&:ends).max)
-      end
-      items += topology_fault(random, options, items) if seed >= FIRST_OPERATION_SEED && random.rand < 0.3
-      items << eviction_fault(random, options.members) if seed >= FIRST_EVICTION_SEED && random.rand < 0.5
+      items += triggered_outage(random, options.members, items.map(&:ends).max) if random.rand < 0.75
+      items += topology_fault(random, options, items) if random.rand < 0.3
+      items << eviction_fault(random, options.members) if random.rand < 0.5
       new(items)
     end
 

@@ -44,6 +44,16 @@ module Chaos
                                        for: random.rand(5..12))])
     end
 
+    # The schedules of `--appliers`: members crash or restart, far enough apart that each catches up under load.
+    def self.draw_outages(seed)
+      random = Random.new(seed)
+      outages = MOVES.slice('kill', 'stop', 'power').merge('power-all' => [1, %w[together], 1..5])
+      Schedule.new([20, 60].map do |at|
+        outage = item(random, outages, at, %w[writer standby standby].sample(random: random))
+        outage.tap { |it| it.on = [0, 1, 2] if it.fault == 'power-all' }
+      end)
+    end
+
     def self.draw(seed)
       random = Random.new(seed)
       moves = Array.new(5) { |n| item(random, MOVES, 1 + 8 * n + random.rand(3), 'writer') }

@@ -1,12 +1,20 @@
 # frozen_string_literal: true
 
-require_relative '../../../lab.d/connection'
+require_relative '../lab.d/connection'
 
-module Appliers
-  # Clients whose write sets depend on each other in ways that certification keys can miss. They use few distinct
-  # values, so that they meet on the same rows, gaps and metadata locks. Many of their statements fail, which is fine.
-  class Load
-    CREDENTIALS = { user: 'load', password: 'secret' }.freeze
+module Chaos
+  # The clients of `--appliers`, whose write sets depend on each other in ways that certification keys can miss. They
+  # use few distinct values, so that they meet on the same rows, gaps and metadata locks. Many of their statements fail.
+  class ApplierLoad
+    PROPERTIES = {
+      'mariadb.gcache_size' => '128M', 'mariadb.binlog.gtid_mode' => true,
+      'mariadb.seeded_users.chaos.may_create' => %w[views triggers],
+      # Otherwise the release would end a deadlock by restarting the member.
+      'mariadb.stalled_member_timeout' => 'never',
+      # The default refuses tables without a primary key, but migrated data can have them.
+      'mariadb.additional_my_cnf.mysqld.wsrep_mode' => 'STRICT_REPLICATION,DISALLOW_LOCAL_GTID'
+    }.freeze
+    VOTE_OR_CRASH = /.*(initiates vote|Inconsistency detected|got signal).*/
     CASCADE = 'ON DELETE CASCADE ON UPDATE CASCADE'
     SCHEMA = [
       'CREATE TABLE parent (id INT PRIMARY KEY, v INT)',
@@ -22,8 +30,7 @@ module Appliers
       'CREATE TABLE keyless (k INT, v INT, KEY (k))',
       'CREATE TABLE unique_only (k INT NOT NULL UNIQUE, v INT)',
       'CREATE SEQUENCE numbers NOCACHE',
-      'CREATE TABLE numbered (id BIGINT PRIMARY KEY, v INT)',
-      'CREATE TABLE ledger (id CHAR(12) PRIMARY KEY)'
+      'CREATE TABLE numbered (id BIGINT PRIMARY KEY, v INT)'
     ].freeze
     # Each child table with its parent.
     REFERENCES = { 'child' => 'parent', 'grandchild' => 'child', 'optional' => 'child', 'restricted' => 'grandchild',
@@ -31,34 +38,30 @@ module Appliers
     LINKED = ['parent', *REFERENCES.keys].freeze
     ROW_CLIENTS = %i[foreign_keys foreign_keys foreign_keys unique_keys unique_keys without_primary_key sequence].freeze
 
-    # Counts of the statements that succeeded, and the IDs of the acknowledged ledger rows.
-    attr_reader :counts, :ledger
+    def initialize(lab) = (@lab, @counts, @clients = lab, Hash.new(0), [])
 
-    def initialize(lab) = (@lab, @counts, @ledger = lab, Hash.new(0), [])
+    def start
+      result = @lab.sql(@lab.members.first, ['USE chaos', *SCHEMA].join('; '))
+      raise Lab::Error, "cannot create the tables: #{result}" unless result.ok?
 
-    # Runs the clients against `writer` while the block runs. Raises Lab::Error if one stays blocked afterwards.
-    def during(writer)
-      @address, @stopping, before = @lab.address(writer), false, @counts.dup
-      clients = ROW_CLIENTS.map { |kind| client(:transactions, 0.03) { in_transaction(send(kind)) } }
-      clients << client(:ddl, 0.3) { @is_ddl_paused ? [] : ddl } << ledger_client
-      yield
-      @stopping = true
-      raise Lab::Error, 'writes hang' unless clients.all? { |thread| thread.join(120) }
-
-      idle = %i[transactions ddl ledger].select { |kind| @counts[kind] == before[kind] }
-      raise Lab::Error, "no statement of these clients succeeded: #{idle.join(', ')}" if idle.any?
-    ensure
-      @stopping = true
+      @clients = ROW_CLIENTS.map { |kind| client(:transactions, 0.03) { in_transaction(send(kind)) } }
+      @clients << client(:ddl, 0.3) { ddl }
     end
 
-    def without_ddl
-      @is_ddl_paused = true
-      # For the last statements to reach all members.
-      sleep 5
-      yield
-    ensure
-      @is_ddl_paused = false
+    def stop
+      @stopping = true
+      @is_blocked = !@clients.all? { |thread| thread.join(120) }
+      @clients.each(&:kill)
     end
+
+    # Call it after `stop`. `server_logs` maps each member to the tail of its error log.
+    def failures(server_logs)
+      idle = %i[transactions ddl].select { |kind| @counts[kind].zero? }
+      [*('writes hang' if @is_blocked), *idle.map { |kind| "no client of the appliers succeeded with #{kind}" },
+       *server_logs.filter_map { |member, log| log.read.scrub[VOTE_OR_CRASH]&.prepend("#{member}: ") }]
+    end
+
+    def to_s = "#{@counts[:transactions]} contended transactions, #{@counts[:ddl]} DDL statements"
 
     private
 
@@ -114,24 +117,21 @@ module Appliers
         "INSERT INTO added SELECT id, id FROM #{parent}", 'RENAME TABLE added TO renamed']].sample
     end
 
-    def ledger_client
-      row = nil
-      client(:ledger, 0.1, on_success: -> { @ledger << row }) do
-        ["INSERT INTO ledger VALUES ('#{row = SecureRandom.hex(6)}')"]
-      end
+    def connect
+      proxy = @lab.address(@lab.instances_with_job('proxy').sample)
+      Lab::Connection.new(@lab, proxy, user: 'chaos', password: PASSWORD, timeout: 600).tap { _1.query('USE chaos') }
     end
 
-    def client(kind, pause, on_success: nil)
+    def client(kind, pause)
       Thread.new do
         session = nil
         until @stopping
           sleep rand * 2 * pause
           begin
-            session ||= Lab::Connection.new(@lab, @address, **CREDENTIALS, timeout: 600).tap { _1.query('USE shop') }
+            session ||= connect
             statements = yield
             session.query(*statements)
             @counts[kind] += kind == :ddl ? statements.size : 1
-            on_success&.call
           rescue Lab::Connection::Lost => e
             session = recover(session, e)
           end

@@ -16,11 +16,12 @@ RSpec.describe Release::Qualification do
 
   def shell(script) = system('sh', '-ec', script, chdir: @root, exception: true)
   def commit = shell('git add .; git -c user.name=a -c user.email=a@example.com commit --quiet -m change')
+  def head = `git -C #{@root} rev-parse HEAD`.chomp
   def runs = File.readlines("#{@root}/target/runs", chomp: true)
 
   def check(name, command = 'echo 2 examples', **options)
-    Release::Check.new(name: name, command: "echo #{name} >>target/runs; #{command}",
-                       inputs: [/./], counts: { 'examples' => /(\d+) examples/ }, **options)
+    Release::Check.new(name: name, command: "out=#{@root}/target; echo #{name} >>$out/runs; #{command}",
+                       counts: { 'examples' => /(\d+) examples/ }, **options)
   end
 
   def qualify(checks, *names, **options)
@@ -33,8 +34,8 @@ RSpec.describe Release::Qualification do
     checks = [check('good', 'echo 2 examples; echo 3 examples', versions: 'echo 10.11'),
               check('bad', 'echo 1 examples; false'), check('empty', 'true'),
               check('partial', 'echo 4 examples, 1 pending'), check('absent', needs: { 'bosh' => 'false' })]
-    qualification = qualify(checks)
-    expect(qualification.table.lines(chomp: true).drop(2).map { |line| line.sub(/\d{4}-\d\d-\d\d/, 'DAY') }).to eq(
+    qualification, stamp = qualify(checks), /#{head[0, 8]} \| \d{4}-\d\d-\d\d/
+    expect(qualification.table.lines(chomp: true).drop(2).map { |line| line.sub(stamp, 'DAY') }).to eq(
       ['| good | DAY | 5 examples | passed | 10.11 |',
        '| bad | DAY | 1 examples | failed |  |',
        '| empty | DAY |  | failed: it tested nothing |  |',
@@ -50,76 +51,75 @@ RSpec.describe Release::Qualification do
     expect(qualification.table).to match(/hanging .* failed: stopped after 2 s .*\n.*next .* passed/)
   end
 
+  it 'kills a check that ignores SIGTERM, and a child that does' do
+    deaf = 'trap "" TERM; echo $BASHPID >>$out/pids; while :; do sleep 0.1; done'
+    qualification = qualify([check('deaf', deaf), check('parent', "(#{deaf}) & wait")], time_limit: 1, grace: 1)
+    expect(qualification.table.scan('failed: stopped after 1 s').size).to eq(2)
+    states = File.readlines("#{@root}/target/pids", chomp: true).map { |pid| `ps -o state= -p #{pid}`.strip }
+    expect(states).to match([/\AZ?\z/] * 2)
+  end
+
   it 'resumes with the checks that have not passed' do
-    checks = [check('first'), check('second', 'test -e target/fixed; echo 1 examples')]
+    checks = [check('first'), check('second', 'test -e $out/fixed; echo 1 examples')]
     qualify(checks)
     shell('touch target/fixed')
     expect([qualify(checks).exit_code, runs]).to eq([0, %w[first second second]])
   end
 
   it 'passes a row only when all of its parts have passed, and repeats only the others' do
-    checks = [check('row/first'), check('row/second', 'test -e target/fixed; echo 1 examples')]
+    checks = [check('row/first'), check('row/second', 'test -e $out/fixed; echo 1 examples')]
     expect(qualify(checks, 'row/first')).to have_attributes(exit_code: 3, table: /not run: 1 of 2 parts/)
     expect(qualify(checks)).to have_attributes(exit_code: 1, table: %r{failed: row/second})
     shell('touch target/fixed')
-    expect(qualify(checks)).to have_attributes(exit_code: 0, table: /^\| row \| [\d-]+ \| 3 examples \| passed/)
+    expect(qualify(checks)).to have_attributes(exit_code: 0, table: /^\| row \| \h+ \| [\d-]+ \| 3 examples \| passed/)
     expect(runs).to eq(%w[row/first row/second row/second])
   end
 
   it 'runs three labs at once, and every other check alone' do
-    meet = 'until [ $(grep -c lab target/runs) = 3 ]; do sleep 0.1; done; sleep 1; echo ended >>target/runs'
+    meet = 'until [ $(grep -c lab $out/runs) = 3 ]; do sleep 0.1; done; sleep 1; echo ended >>$out/runs'
     qualify([*(1..3).map { |n| check("lab#{n}", meet, labs: 1) }, check('alone')], time_limit: 60)
     expect(runs.drop(3)).to eq(%w[ended ended ended alone])
   end
 
-  it 'repeats only the checks whose inputs or versions have changed' do
-    checks = [check('code', inputs: [/\Acode/]), check('text', inputs: [/\Atext/]), check('all'),
-              check('tool', inputs: [], versions: 'cat target/version')]
-    shell('mkdir target; echo 1 >target/version')
-    qualify(checks)
+  it 'keeps a result and its commit when the branch moves, and resumes only on the same commit' do
+    checks, first = [check('one'), check('two')], head
+    qualify(checks, 'one')
     commit
-    expect(described_class.new(@root, checks).exit_code).to eq(0)
-    shell('touch text; echo 2 >target/version')
+    expect([qualify(checks).commit, runs]).to eq([first, %w[one two]])
+    shell('touch code')
     commit
     expect(described_class.new(@root, checks))
-      .to have_attributes(exit_code: 3, table: /code .* passed.*\n.*text .* out of date/)
-    expect([qualify(checks).exit_code, runs.drop(4)]).to eq([0, %w[text all tool]])
+      .to have_attributes(exit_code: 3, table: /one \| #{first[0, 8]} .* passed.*\n.*two \| #{first[0, 8]} .* passed/)
+    expect([qualify(checks, commit: first).exit_code, runs]).to eq([0, %w[one two]])
+    expect(qualify(checks, 'two').table).to match(/one \| #{first[0, 8]} .*\n.*two \| #{head[0, 8]} /)
+    expect([qualify(checks).exit_code, runs]).to eq([0, %w[one two two one]])
+  end
+
+  it 'tests the commit, whatever happens to the checkout meanwhile' do
+    shell('echo 1 examples >code')
+    commit
+    shell('echo 2 examples >code')
+    checks = [check('editing', "echo 3 examples >#{@root}/code; cat code"), check('later', 'cat code')]
+    expect(qualify(checks).table.scan(/(\d) examples \| passed/).flatten).to eq(%w[1 1])
+  end
+
+  it 'refuses a commit that does not exist' do
+    expect { described_class.new(@root, [], commit: 'nothing') }.to raise_error(described_class::Refused, /nothing/)
   end
 
   it 'keeps the committed results on another machine, also if that lacks a tool' do
-    checks = [check('tool', versions: 'cat target/version', needs: { 'tool' => 'test -e target/version' })]
+    version = "#{@root}/target/version"
+    checks = [check('tool', versions: "cat #{version}", needs: { 'tool' => "test -e #{version}" })]
     shell('mkdir target; echo 1 >target/version')
     qualify(checks)
     commit
     shell('rm -r target')
-    expect(described_class.new(@root, checks).tap { |it| it.run(['tool']) }.exit_code).to eq(0)
+    expect(qualify(checks, 'tool').exit_code).to eq(0)
     expect(File.read("#{@root}/#{described_class::TABLE}")).to match(/tool .* passed \| 1 /)
   end
 
-  it 'lets the results be committed while a check runs, but not its inputs' do
-    git = 'git add .; git -c user.name=a -c user.email=a@example.com commit --quiet -m change; echo 1 examples'
-    expect(qualify([check('first'), check('second', git)]).exit_code).to eq(0)
-    expect(qualify([check('third', "touch code; #{git}")]).table).to match(/third .* not run/)
-  end
-
-  it 'runs no cluster again for a document outside the guide' do
-    affected = ->(path) { Release::CHECKS.select { |check| check.inputs.any? { |it| it.match?(path) } }.map(&:name) }
-    expect(%w[README.md docs/development/testing.md].map(&affected))
-      .to all(eq(%w[gate/without-labs extended/without-labs extended/packages]))
-    expect(affected.call('src/protocol/timers.rs')).to eq(Release::CHECKS.map(&:name))
-    expect(affected.call('spec/cluster/proxy_spec.rb').grep(/extended|chaos/))
-      .to eq(%w[extended/without-labs extended/packages extended/proxy])
-  end
-
-  it 'refuses a checkout with changes, and after a later one drops only the checks that it can affect' do
-    checks = [check('writing', 'echo 1 examples; touch stray'), check('later'), check('other', inputs: [/\Acode/])]
-    expect(qualify(checks).table).to match(/writing .* not run.*\n.*later .* not run.*\n.*other .* passed/)
-    expect(runs).to eq(%w[writing other])
-    expect { described_class.new(@root, []) }.to raise_error(described_class::Refused, /stray/)
-  end
-
   it 'keeps a failure on a machine that lacks the tool, and names the part that needs one' do
-    needs = { 'tool' => 'test -e target/tool' }
+    needs = { 'tool' => "test -e #{@root}/target/tool" }
     checks = [check('bad', 'false', needs: needs), check('row/first'), check('row/second', needs: needs)]
     shell('mkdir target; touch target/tool')
     qualify(checks, 'bad')
@@ -127,11 +127,11 @@ RSpec.describe Release::Qualification do
     expect(qualify(checks).table).to match(%r{bad .* failed.*\n.* not run: 1 of 2 parts; row/second: needs tool})
   end
 
-  it 'compiles every package, and runs 130 chaos schedules on the compiled Galera' do
+  it 'compiles every package, and runs 140 chaos schedules on the compiled servers' do
     commands = Release::CHECKS.map(&:command).join("\n")
     expect(Release::CHECKS.select { |check| check.row == 'compile' }.map { |check| check.command.split.last })
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
-    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(130)
-    expect(commands.lines.grep(%r{ci/chaos })).to all(include('LAB_COMPILED=galera-4'))
+    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(140)
+    expect(commands.lines.grep(%r{ci/chaos })).to all(include('ci/setup servers'))
   end
 end

@@ -55,7 +55,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/release unpack ../blobstore/blobstore.tar blobs; ci/test']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/release unpack ../blobstore/blobstore.tar blobs; .ci/run']}
 
 - name: qualify
   serial: true
@@ -78,7 +78,7 @@ jobs:
         - -euc
         - |
           ci/setup all
-          cargo install --locked cargo-fuzz cargo-mutants
+          cargo install --locked cargo-fuzz
           ci/release unpack ../blobstore/blobstore.tar blobs
           ci/release deny
           ci/release qualify

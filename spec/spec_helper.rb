@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative '../ci/lab.d/packages'
+
 RSpec.configure do |config|
   config.expect_with(:rspec) do |c|
     c.syntax = :expect
@@ -8,6 +10,13 @@ RSpec.configure do |config|
   end
   config.disable_monkey_patching!
   config.order = :defined
+  config.fail_if_no_examples = !ENV['TEST_MAY_BE_EMPTY']
+  config.define_derived_metadata(:patched) do |metadata|
+    next if Lab::Packages.patched?
+
+    metadata[:skip] = "They need the release's patches, but the labs ran Debian's servers. " \
+                      'Run `ci/setup servers` once to compile ours.'
+  end
 end
 
 RELEASE_DIR = File.expand_path('..', __dir__)

@@ -19,7 +19,7 @@ module Bench
       @appliers = options.fetch(:appliers, [1, 16]).map { |text| Integer(text) }
       return if options[:appliers] || Lab::Packages.compiled.include?('galera-4')
 
-      abort 'ci/bench: run `ci/test packages` first, which compiles the Galera that parallel appliers need'
+      abort 'ci/bench: run `ci/setup servers` first, which compiles the Galera that parallel appliers need'
     end
 
     def run

@@ -73,7 +73,7 @@ class Lab
          'declared_disk' => declared_disk, 'compiled' => compiled,
          'series' => series, 'release' => release, 'instances' => [])
     unless patched_galera? || properties.key?('mariadb.applier_threads')
-      warn "lab #{name} runs one applier, because Debian's Galera lacks the patch that `ci/test packages` compiles"
+      warn "lab #{name} runs one applier, because Debian's Galera lacks the patch that `ci/setup servers` compiles"
     end
     deploy(start: deploy, memory: memory)
   end

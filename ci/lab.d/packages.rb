@@ -5,11 +5,10 @@ require_relative '../release.d/compile'
 require_relative 'series'
 
 class Lab
-  # Populates a lab's /var/vcap/packages. By default it holds the executables that Cargo built and symlinks to Debian's
-  # MariaDB, Galera and HAProxy.
+  # Populates a lab's /var/vcap/packages. It holds the executables that Cargo built, each PREFER_COMPILED package that
+  # `ci/release compile` has cached, and symlinks to Debian's programs for the others.
   #
-  # LAB_COMPILED names packages to take from `ci/release compile` instead ("1" means all). Without it, any
-  # PREFER_COMPILED package that has been compiled is used.
+  # LAB_COMPILED names the packages to take from that cache instead ("1" means all).
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check
                  my_print_defaults
@@ -17,8 +16,7 @@ class Lab
     SST_SCRIPT = 'src/sst/wsrep_sst_paused_backup'
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
     COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
-    # Debian's versions of these differ from the release's. `ci/test packages` compiles them.
-    PREFER_COMPILED = %w[galera-4 haproxy socat].freeze
+    PREFER_COMPILED = ['galera-4', 'haproxy', 'socat', *Series::ALL.map(&:package)].freeze
     # socat is found by PATH.
     DEBIAN = { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so',
                                'bin/garbd' => '/usr/bin/garbd' },
@@ -32,17 +30,20 @@ class Lab
       links.each { |link| File.symlink('mariadb-galera', link) unless File.symlink?(link) }
     end
 
-    # Returns the directory of the compiled package, or nil if it has not been compiled from the current sources.
-    def self.compiled_dir(name)
-      package = Release::Package.new(name)
-      compile = Release::Compile.new(package)
-      compile.directory if [package, *package.dependencies].all? { |p| p.unmatched.empty? } && compile.compiled?
+    # Returns the directory of the compiled package, or nil if it has not been compiled from the sources in `release`.
+    def self.compiled_dir(name, release = Release::ROOT)
+      compile = Release::Compile.new(Release::Package.new(name, release))
+      compile.directory if compile.compiled?
     end
 
     def self.compiled
       named = ENV.fetch('LAB_COMPILED') { return PREFER_COMPILED.select { |name| compiled_dir(name) } }
       named == '1' ? COMPILED : named.split(',')
     end
+
+    # The packages that have the release's patches.
+    def self.servers = ['galera-4', Series.chosen.package]
+    def self.patched? = (servers - compiled).empty?
 
     # Returns the host path of the file that a lab would use for `path` in the package `name`.
     def self.file(name, path)
@@ -123,7 +124,7 @@ class Lab
     end
 
     def compiled_package(name)
-      self.class.compiled_dir(name) or
+      self.class.compiled_dir(name, @release) or
         raise Error,
               "LAB_COMPILED: package #{name} is not compiled: " \
               "run `ci/release blobs #{name}` and `ci/release compile #{name}`"

@@ -23,7 +23,8 @@ module Release
   # Compiles a package the way bosh-agent does on a compilation VM: `bash -x packaging` in the compile directory, with
   # the declared dependencies in /var/vcap/packages. There is no network, because BOSH does not guarantee one.
   #
-  # Results are cached outside the checkout, keyed by a hash of all inputs.
+  # Results are cached outside the checkout, keyed by a hash of all inputs. ccache keeps the object files there too, so
+  # that a changed patch recompiles only the files that it affects.
   class Compile
     CACHE = ENV.fetch('COMPILE_CACHE', '/var/tmp/mariadb-galera-compiled')
 
@@ -51,6 +52,7 @@ module Release
       return directory if compiled?
       raise Error, "package #{package.name} is vendored: its sources are in another release" if package.vendored?
 
+      package.verify_blobs
       compiled = dependencies.to_h { |d| [d.package.name, d.call] }
       FileUtils.mkdir_p(File.dirname(directory))
       File.open(File.join(File.dirname(directory), '.lock'), File::RDWR | File::CREAT) do |lock|
@@ -65,6 +67,7 @@ module Release
 
     # Part of the cache key, because compiled packages are specific to an OS release, as they are to a BOSH stemcell.
     def os_name = File.read(File.join(@stemcell, 'etc/os-release'))[/^PRETTY_NAME="?([^"\n]+)/, 1]
+    def compiler_cache = File.join(@cache, 'ccache')
     # On a VM, BOSH_INSTALL_TARGET is a symlink to this path under /var/vcap.
     def install_path = File.join('data/packages', package.name, package.fingerprint)
 
@@ -96,6 +99,7 @@ module Release
     def prepare(vcap, compiled)
       target = File.join(vcap, 'data/compile', package.name)
       FileUtils.mkdir_p([target, File.join(vcap, install_path), File.join(vcap, 'packages'),
+                         File.join(vcap, 'ccache'), compiler_cache,
                          *compiled.keys.map { |p| File.join(vcap, 'packages', p) }])
       File.symlink(File.join('/var/vcap', install_path), File.join(vcap, 'packages', package.name))
       package.files.each do |path, file|
@@ -106,13 +110,14 @@ module Release
     end
 
     def run(vcap, compiled)
-      environment = { 'PATH' => '/usr/sbin:/usr/bin:/sbin:/bin', 'LANG' => 'C',
+      environment = { 'PATH' => '/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin', 'LANG' => 'C',
+                      'CCACHE_DIR' => '/var/vcap/ccache',
                       'BOSH_COMPILE_TARGET' => "/var/vcap/data/compile/#{package.name}",
                       'BOSH_INSTALL_TARGET' => "/var/vcap/packages/#{package.name}",
                       'BOSH_PACKAGE_NAME' => package.name, 'BOSH_PACKAGE_VERSION' => package.fingerprint }
       # nproc honors OMP_NUM_THREADS, so the variable limits the number of make jobs.
       environment.merge!(ENV.slice('OMP_NUM_THREADS'))
-      command = ['--net', File.join(__dir__, 'compile.sh'), @stemcell, vcap, *compiled.flatten]
+      command = ['--net', File.join(__dir__, 'compile.sh'), @stemcell, vcap, compiler_cache, *compiled.flatten]
       return if Release.unshare(*command, log: log, environment: environment)
 
       raise Error,

@@ -1,11 +1,12 @@
 #!/bin/bash
 # Simulates a compilation VM for one package. Release::Compile runs this in private network, mount and PID namespaces.
-# Usage: compile.sh ROOT VCAP_DIR [DEPENDENCY_NAME DEPENDENCY_DIR]...
+# Usage: compile.sh ROOT VCAP_DIR CCACHE_DIR [DEPENDENCY_NAME DEPENDENCY_DIR]...
 # ROOT is the root file system to compile in. VCAP_DIR is mounted as /var/vcap.
 set -euo pipefail
 root=${1%/}
 vcap=$2
-shift 2
+ccache=$3
+shift 3
 mkdir -p "$root/var/vcap"
 mount --make-rprivate /
 if [ -n "$root" ]; then
@@ -13,6 +14,7 @@ if [ -n "$root" ]; then
   mount -t proc proc "$root/proc"
 fi
 mount --bind "$vcap" "$root/var/vcap"
+mount --bind "$ccache" "$root/var/vcap/ccache"
 while [ "$#" -gt 0 ]; do
   mount --bind "$2" "$root/var/vcap/packages/$1"
   # Read-only, because a VM unpacks the dependencies for each compilation and so discards changes to them.

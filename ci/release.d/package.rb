@@ -46,19 +46,34 @@ module Release
 
     def unmatched = globs.select { |glob| matches(glob).empty? }
 
+    # Maps the path of each of the package's blobs to its checksum in config/blobs.yml.
+    def pins
+      index = File.join(root, 'config/blobs.yml')
+      entries = File.exist?(index) ? YAML.load_file(index) : {}
+      entries.select { |path, _| includes?(path) }.transform_values { |entry| entry['sha'] }
+    end
+
+    # Raises Error unless blobs/ has the files that `pins` describes.
+    def verify_blobs
+      present = files
+      wrong = pins.reject { |path, sum| present.key?(path) && digest(present[path]) == sum }.keys
+      raise Error, "package #{name} needs the pinned #{wrong.join(', ')}: run `ci/release blobs #{name}`" if wrong.any?
+    end
+
     # Implements the bosh CLI's algorithm (release/resource/fingerprint.go). It hashes each file's path, content and
-    # executable bit, the packaging script, and the names of the dependencies.
+    # executable bit, the packaging script, and the names of the dependencies. A pinned blob need not be present.
     def fingerprint
       return YAML.load_file(directory('spec.lock')).fetch('fingerprint') if vendored?
 
-      missing = unmatched
+      pinned = pins
+      missing = unmatched.reject { |glob| pinned.keys.any? { |path| File.fnmatch?(glob, path, File::FNM_PATHNAME) } }
       if missing.any?
         raise Error,
               "package #{name}: nothing matches #{missing.join(', ')}; " \
               'run `ci/release blobs` to fetch blobs, or `ci/release vendor` to build the crates archive'
       end
-      entries = files.to_h { |path, file| [path, "#{digest(file)}#{mode(file)}"] }
-        .merge('packaging' => digest(directory('packaging')))
+      entries = files.except(*pinned.keys).to_h { |path, file| [path, "#{digest(file)}#{mode(file)}"] }
+        .merge(pinned.transform_values { |sum| "#{sum}100644" }, 'packaging' => digest(directory('packaging')))
       text = "v2#{entries.sort.join}#{(spec['dependencies'] || []).sort.join(',')}"
       Digest::SHA256.hexdigest(text)
     end

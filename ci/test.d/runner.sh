@@ -13,6 +13,8 @@
 #   spec/cluster         ci/test if tagged :gate, otherwise ci/test --extended
 #   spec/jobs            ci/test --extended if tagged :extended, otherwise ci/test
 #   spec/packages        ci/test --extended
+#
+# In any suite, an example tagged :patched is skipped on Debian's servers.
 
 source ci/setup.d/build.sh
 
@@ -27,6 +29,8 @@ declare -A commands lab_counts
 declare -A labs_by_pid
 # `select_checks` keeps only the named checks, if there are any.
 named_checks=() only_failed=false
+# Whether a run can pass although it has skipped examples.
+may_skip=true
 
 scratch=$(mktemp -d)
 # Each lab appends its name to this file. Every check has a file of its own.
@@ -207,16 +211,24 @@ print_failures() {
   done
 }
 
+# Prints how many examples were skipped for each reason.
+list_skips() {
+  local name
+  for name in "${checks[@]}"; do
+    [ ! -s "$results/$name.json" ] || jq -r '.examples[] | select(.status == "pending") | .pending_message' "$results/$name.json"
+  done | sort | uniq -c | sed -E 's/^ *([0-9]+) /Examples skipped: \1. /'
+}
+
 summarize() {
   print_slowest || true
   print_warnings
-  local name failed=() status=0 note=
+  local name failed=() skips note=
   for name in "${checks[@]}"; do has_passed "$name" || failed+=("$name"); done
-  if [ "${#failed[@]}" -gt 0 ]; then
-    print_failures "${failed[@]}" >&2 || true
-    status=1
-  fi
-  [ "$status" = 0 ] || exit 1
+  [ "${#failed[@]}" = 0 ] || print_failures "${failed[@]}" >&2 || true
+  skips=$(list_skips)
+  [ -z "$skips" ] || echo "$skips"
+  [ "${#failed[@]}" = 0 ] || exit 1
+  [ -z "$skips" ] || $may_skip || { echo 'FAILED: this run must not skip examples' >&2; exit 1; }
   [ ! -s "$scratch/warnings" ] || note=' See the WARNING above.'
   echo "All ${#checks[@]} checks passed in $((SECONDS / 60)) min $((SECONDS % 60)) s.$note"
 }

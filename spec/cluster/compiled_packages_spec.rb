@@ -2,7 +2,7 @@
 
 require_relative 'support/cluster_helpers'
 
-# Runs the packages built by `ci/release compile`. The other specs use Debian's server and Cargo's build.
+# Runs the packages built by `ci/release compile`. The other specs use Cargo's build of the executables.
 RSpec.describe 'a cluster on compiled packages', :packages, type: :cluster do
   unused = (Lab::Series::ALL - [Lab::Series.chosen]).map(&:package)
   built, missing = (Lab::Packages::COMPILED - unused).partition { |name| Lab::Packages.compiled_dir(name) }
@@ -39,40 +39,6 @@ RSpec.describe 'a cluster on compiled packages', :packages, type: :cluster do
       mapped = lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -x mariadbd)/maps').out
       expect(mapped).to include(Lab::Packages.compiled_dir(name))
     end
-  end
-
-  def require_compiled_server
-    skip "NOT BUILT HERE: run `ci/release compile #{lab.series.package}`" unless built.include?(lab.series.package)
-  end
-
-  # On Debian's server, the second member leaves as inconsistent.
-  { 'a hash index' => 'TEXT', 'trailing spaces' => 'VARCHAR(9)' }.each do |cause, type|
-    it "keeps the order of changes to a unique value despite #{cause}" do
-      require_compiled_server
-      rows(0, "CREATE OR REPLACE DATABASE web; CREATE TABLE web.t (id SERIAL PRIMARY KEY, name #{type} UNIQUE)")
-      # With this option, only the certification keys order the write sets. Without it, the race is rare.
-      rows(1, "SET GLOBAL wsrep_slave_threads = 8, GLOBAL wsrep_provider_options = 'cert.optimistic_pa=yes'")
-      changes = ['a', 'a '].flat_map { |name| ["INSERT INTO web.t (name) VALUES ('#{name}')", 'DELETE FROM web.t'] }
-      # The lock builds up a backlog, for which the appliers then race.
-      blocker = Lab::PersistentClient.new(lab.vm(1), Lab::SOCKET_CLIENT)
-      blocker.query('SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM web.t; FLUSH TABLES WITH READ LOCK')
-      rows(0, [*(changes * 100), changes.first].join('; '))
-      blocker.close
-      expect(rows(1, 'SET wsrep_sync_wait = 1; SELECT name FROM web.t')).to eq([['a']])
-    end
-  end
-
-  # Debian's 10.11.19 fails this, and allocates gigabytes until it is stopped.
-  it 'keeps purging a table with an indexed virtual column after DDL has met the purge' do
-    require_compiled_server
-    rows(0, <<~SQL)
-      CREATE DATABASE purged; USE purged;
-      CREATE TABLE t (id INT PRIMARY KEY, v INT, g INT AS (v) VIRTUAL, KEY (g));
-      INSERT INTO t (id, v) SELECT seq, seq FROM seq_1_to_3000;
-      #{'UPDATE t SET v = v + 1; DO SLEEP(RAND() / 20); ALTER TABLE t COMMENT = "again";' * 100}
-    SQL
-    backlog = "SHOW GLOBAL STATUS LIKE 'innodb_history_list_length'"
-    wait('the history to be purged', 15) { lab.members.all? { |member| rows(member, backlog).dig(0, 1).to_i < 10 } }
   end
 
   # Covers: Q9

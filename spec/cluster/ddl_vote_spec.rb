@@ -77,20 +77,18 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
 
     include_examples 'a vote on DDL', :gate
 
-    it 'never stops the cluster if it is repeated under a global timeout, and keeps only one quarantine',
-       unless: Lab::Packages.compiled.include?('mariadb') do
+    it 'never stops the cluster if it is repeated on each writer, and keeps only one quarantine' do
       lab.members.each do |member|
         lab.exec(member, 'runuser', '-u', 'vcap', '--', 'mkdir', '/var/vcap/store/mariadb/data.quarantined-earlier')
       end
       with_writes do |client|
         3.times do |n|
           client.wait_for_writes
-          rows(client.served_by, "SET GLOBAL max_statement_time = #{OneSidedDdl::SHORT_TIMEOUT}")
-          expect(error_of("ALTER TABLE ledger.orders ADD c#{n} INT AFTER id, ALGORITHM=COPY")).to be_truthy
+          statement = "ALTER TABLE ledger.orders ADD c#{n} INT AFTER id, KEY_BLOCK_SIZE = 3"
+          expect(error_of('SET innodb_strict_mode = ON', statement)).to be_truthy
         end
         client.wait_for_writes
         last = client.served_by
-        rows(last, 'SET GLOBAL max_statement_time = 0')
         expect(wsrep(last, 'cluster_size')).to eq('1')
         wait('status to say why the others wait') do
           status_text(last).match?(/DDL statement failed here \(error .*?quarantined-earlier is still there/)
@@ -122,11 +120,11 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
         .to eq(%w[1 1 1])
     end
 
-    it 'removes a standby that refuses ANALYZE TABLE, which the others run',
-       unless: Lab::Packages.compiled.include?('mariadb') do
+    it 'removes nobody if a standby is sent ANALYZE TABLE', :patched do
       error_of('ANALYZE TABLE ledger.orders', instance: standbys.first)
-      wait_rejoined(standbys.first)
+      expect(error_of('INSERT INTO ledger.orders VALUES (100001, 999, 2)')).to be_nil
       expect_identical_orders
+      expect(quarantines(standbys.first)).to eq([])
     end
 
     %w[writer standby].each do |role|

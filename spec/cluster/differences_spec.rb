@@ -56,36 +56,27 @@ RSpec.describe 'the differences from one server', :gate do
       expect(findings_of(session_algorithm).join("\n")).to eq('')
     end
 
-    is_patched = build.start_with?('shipped')
-
     # Galera spills a write set of more than 4 MiB to a file.
-    it "#{is_patched ? 'do not include' : 'include'} a commit whose write set could not be stored" do
+    it 'do not include a commit whose write set could not be stored', :patched do
       @player.reset
       client = @servers.writer.connect('app', database: 'test')
       ['CREATE TABLE blobs (id INT PRIMARY KEY, content LONGBLOB)', 'BEGIN',
        "INSERT INTO blobs SELECT seq, REPEAT('x', 1 << 20) FROM seq_1_to_6"].each { |text| client.query(text) }
       outcome = @servers.writer.without_file_descriptors { Replay::Outcome.of(client, 'COMMIT') }
-      expect(outcome.failed?).to eq(is_patched)
-      if is_patched
-        expect(@servers.synchronize).to be(true)
-        expect(@servers.members.map { |it| it.query('SELECT COUNT(*) FROM test.blobs') }).to all(eq([['0']]))
-      else
-        Lab.wait('the standby to leave', 30) { @servers.standby.inconsistent? }
-      end
+      expect([outcome.failed?, @servers.synchronize]).to eq([true, true])
+      expect(@servers.members.map { |it| it.query('SELECT COUNT(*) FROM test.blobs') }).to all(eq([['0']]))
     ensure
       client&.close
     end
 
-    it "#{is_patched ? 'do not include' : 'include'} a timeout that ends DDL on the standby" do
+    it 'do not include a timeout that ends DDL on the standby', :patched do
       @player.reset
       client = @servers.writer.connect('app', database: 'test')
       ['CREATE TABLE orders (id INT PRIMARY KEY)', 'INSERT INTO orders SELECT seq FROM seq_1_to_50000']
         .each { |text| client.query(text) }
       timed = ->(text) { Replay::Outcome.of(client, "SET STATEMENT max_statement_time = 0.02 FOR #{text}").error }
-      expect(timed.call("ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY"))
-        .to eq(is_patched ? 0 : 1969)
-      expect([@servers.synchronize, @servers.standby.query('SHOW COLUMNS FROM test.orders').size])
-        .to eq([true, is_patched ? 2 : 1])
+      expect(timed.call("ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY")).to eq(0)
+      expect([@servers.synchronize, @servers.standby.query('SHOW COLUMNS FROM test.orders').size]).to eq([true, 2])
       expect(timed.call('SELECT COUNT(*) FROM orders a, orders b WHERE a.id + b.id = 7')).to eq(1969)
     ensure
       client&.close

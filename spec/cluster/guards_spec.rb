@@ -164,7 +164,7 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     rows(0, 'DROP DATABASE shop; CREATE DATABASE shop')
   end
 
-  it 'load time zones as the user guide says' do
+  it 'load time zones as the user guide says', :patched do
     script = GuidePage.new('how-to/use/schema-changes.md').blocks('Load time zones').map(&:code).join
     result = lab.exec(writer, 'bash', '-eo', 'pipefail', '-c', script, limit: 300)
     expect(result).to be_ok, result.to_s
@@ -174,7 +174,7 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     rows(writer, "SET time_zone = 'Asia/Tokyo'; " \
                  "CREATE TABLE shop.zoned (id INT PRIMARY KEY, at TIMESTAMP DEFAULT '2026-06-01 09:00')")
     defaults = on_each_member('SHOW COLUMNS FROM shop.zoned')
-    expect(defaults.uniq.size).to eq(Lab::Packages.compiled.include?('mariadb') ? 1 : 2)
+    expect(defaults.uniq.size).to eq(1)
     rows(writer, 'DROP TABLE shop.zoned')
   end
 

@@ -2,9 +2,9 @@
 
 require_relative 'support/cluster_helpers'
 
-RSpec.describe 'eight appliers', :packages, type: :cluster do
+RSpec.describe 'parallel appliers', :gate, :patched, type: :cluster do
   ClusterSpec.with_lab(self, 'parallel', rebuild_on_failure: false, ops: ClusterSpec::DEFAULT,
-                       properties: { 'mariadb.applier_threads' => 8, 'mariadb.stalled_member_timeout' => 'never' })
+                       properties: { 'mariadb.stalled_member_timeout' => 'never' })
 
   def writer = @writer ||= lab.members.find { |member| value(member, 'SELECT @@read_only').match?(/0|OFF/) }
 
@@ -29,7 +29,7 @@ RSpec.describe 'eight appliers', :packages, type: :cluster do
     end
   end
 
-  # With LAB_COMPILED set to nothing, this deadlocks on Debian's Galera.
+  # This deadlocks on Debian's Galera.
   it 'apply index DDL on tables with foreign keys, under writes' do
     children = (2..4).map do |n|
       "CREATE TABLE t#{n} (id INT PRIMARY KEY, v INT, FOREIGN KEY (id) REFERENCES t#{n - 1} (id) ON DELETE CASCADE);"
@@ -66,5 +66,35 @@ RSpec.describe 'eight appliers', :packages, type: :cluster do
       rows(writer, [*(changes * 50), changes.first].join('; '))
     end
     expect(rows(standby, 'SET wsrep_sync_wait = 1; SELECT name FROM web.long')).to eq([['a']])
+  end
+
+  # On Debian's server, the standby leaves as inconsistent.
+  { 'a hash index' => 'TEXT', 'trailing spaces' => 'VARCHAR(9)' }.each do |cause, type|
+    it "keep the order of changes to a unique value by certification alone, despite #{cause}" do
+      standby = (lab.members - [writer]).last
+      rows(writer, "CREATE OR REPLACE DATABASE web; CREATE TABLE web.t (id SERIAL PRIMARY KEY, name #{type} UNIQUE)")
+      # With this option, only the certification keys order the write sets. Without it, the race is rare.
+      rows(standby, "SET GLOBAL wsrep_provider_options = 'cert.optimistic_pa=yes'")
+      changes = ['a', 'a '].flat_map { |name| ["INSERT INTO web.t (name) VALUES ('#{name}')", 'DELETE FROM web.t'] }
+      with_session(standby) do |session|
+        run(session, 'SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM web.t; FLUSH TABLES WITH READ LOCK')
+        rows(writer, [*(changes * 50), changes.first].join('; '))
+      end
+      expect(rows(standby, 'SET wsrep_sync_wait = 1; SELECT name FROM web.t')).to eq([['a']])
+    end
+  end
+
+  # Debian's 10.11.19 fails this, and allocates gigabytes until it is stopped.
+  it 'keep purging a table with an indexed virtual column after DDL has met the purge' do
+    rows(writer, <<~SQL)
+      CREATE DATABASE purged; USE purged;
+      CREATE TABLE t (id INT PRIMARY KEY, v INT, g INT AS (v) VIRTUAL, KEY (g));
+      INSERT INTO t (id, v) SELECT seq, seq FROM seq_1_to_3000
+    SQL
+    10.times do
+      rows(writer, 'UPDATE purged.t SET v = v + 1; DO SLEEP(RAND() / 20); ALTER TABLE purged.t COMMENT = "again";' * 10)
+    end
+    backlog = "SHOW GLOBAL STATUS LIKE 'innodb_history_list_length'"
+    wait('the history to be purged', 15) { lab.members.all? { |member| rows(member, backlog).dig(0, 1).to_i < 10 } }
   end
 end

@@ -25,12 +25,11 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       expect([1, 2].map { |i| log(i, 'mariadb/mariadb-upgrade.log') }).to all(include('already upgraded'))
     end
 
-    it 'runs the Galera version that the release ships', :packages do
-      unless Lab::Packages.compiled.include?('galera-4')
-        skip "NOT BUILT HERE: the lab uses Debian's older Galera; run `ci/release compile galera-4`"
-      end
+    it 'runs the servers that the release ships', :gate, :patched do
+      expect(lab.exec(0, 'cat', "/proc/#{lab.mariadbd(0)}/maps").out)
+        .to include(*Lab::Packages.servers.map { |name| Lab::Packages.compiled_dir(name) })
       # Galera may omit the leading 26, which is the wsrep API version.
-      shipped = Release::Package.new('galera-4').files.keys.join[/galera-4-26\.([\d.]+)\.tar/, 1]
+      shipped = Release::Package.new('galera-4').pins.keys.join[/galera-4-26\.([\d.]+)\.tar/, 1]
       expect(log(0, 'mariadb/mariadb.err.log')).to match(/wsrep_load\(\): Galera (26\.)?#{Regexp.escape(shipped)}\(/)
     end
 

@@ -2,7 +2,7 @@
 
 require_relative 'support/one_sided_ddl'
 
-RSpec.describe 'a vote during the state exchange', :packages, type: :cluster do
+RSpec.describe 'a vote during the state exchange', :gate, :patched, type: :cluster do
   include OneSidedDdl
   ClusterSpec.with_lab(self, 'exchange', ops: ClusterSpec::DEFAULT, properties: ClusterSpec::CLIENT_PROPERTIES)
 
@@ -18,7 +18,7 @@ RSpec.describe 'a vote during the state exchange', :packages, type: :cluster do
     lab.exec(member, 'sh', '-c', 'mv "$0" "$0.fifo" && timeout 10 cat "$0.fifo"; rm -f "$0.fifo"', file)
   end
 
-  # With LAB_COMPILED set to nothing, the members wait forever on Debian's Galera. Found by chaos seed 18 of `--votes`.
+  # On Debian's Galera, the members wait forever.
   it 'is counted, so that DDL can fail on the members that remain' do
     remaining, lost = [writer, standbys.first], standbys.last
     # The member with the lowest index starts the exchange, so its own vote would precede that.

@@ -15,7 +15,7 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
                  'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'],
                                                    'password' => Chaos::PASSWORD } }
   ClusterSpec.with_lab(self, 'update', rebuild_on_failure: false, release: old, ops: ops_of.call(old),
-                       properties: BackupHelpers::SHARE.merge(properties))
+                       compiled: Lab::Packages.servers, properties: BackupHelpers::SHARE.merge(properties))
 
   # With `first: 1`, only mysql/0 is updated.
   define_method(:deploy) { |release, **options| lab.deploy(release: release, ops: ops_of.call(release), **options) }
@@ -29,6 +29,8 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
     lab.members.zip(releases).each do |member, release|
       expect(lab.exec(member, 'sh', '-c', 'readlink /proc/$(pgrep -xo galera-agent)/exe').out)
         .to include(File.basename(release))
+      expect(lab.exec(member, 'cat', "/proc/#{lab.mariadbd(member)}/maps").out)
+        .to include(*Lab::Packages.servers.map { |name| Lab::Packages.compiled_dir(name, release) })
       wait("#{member} to report a healthy cluster") { overview(member)['verdict'] == 'HEALTHY' }
       expect(overview(member)['members'].map { |row| row['release'] }).to eq(versions)
     end
@@ -99,5 +101,26 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
     end
     expect_nothing_lost
     expect(ctl(0, 'check-data', limit: 240)).to be_ok
+  end
+
+  it 'starts on what the old release has stored, after a stop of all members', :stopped_update do
+    wait('the first backup', 180) { backup_status(0)['backups']&.any? }
+    name = take_backup_on('mysql/0')
+    write(0, 'before the stop')
+    wait_archived(after: name)
+    lab.stop
+    # The grants of the former role must end with it.
+    reassigned = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => Chaos::PASSWORD }
+    deploy(new, start: false, properties: lab.properties.merge('mariadb.seeded_users.chaos' => reassigned))
+    lab.start(parallel: true)
+    wait_healthy
+    wait_post_sync_done
+    expect_healthy_on(new, new, new)
+    expect_nothing_lost
+    expect(rows(1, 'SET wsrep_sync_wait = 1; SHOW GRANTS FOR chaos').join.scan(/ ON `(\w+)`/).flatten).to eq(['ledger'])
+
+    expected = ledger.dup
+    expect_success(backup(1, *command_from_plan(backup(1, 'restore', name, '--to-end'))))
+    expect_ledger(expected)
   end
 end

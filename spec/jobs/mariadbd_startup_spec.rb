@@ -7,11 +7,6 @@ require_relative '../../ci/lab.d/packages'
 
 # Starts a real mariadbd with the rendered my.cnf, in its own network namespace.
 RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: :rendering do
-  galera = File.dirname(Lab::Packages.file('galera-4', 'lib/libgalera_smm.so'))
-  debian_paths = { '/var/vcap/packages/mariadb/lib/plugin' => '/usr/lib/mysql/plugin',
-                   '/var/vcap/packages/mariadb/share' => '/usr/share/mysql',
-                   '/var/vcap/packages/galera-4/lib' => galera, '/var/vcap/packages/mariadb' => '/usr' }
-
   around do |example|
     Dir.mktmpdir do |directory|
       @directory = directory
@@ -20,8 +15,9 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
     end
   end
 
-  # Installs the job's files, rewritten to use Debian's paths and a loopback address.
+  # Installs the job's files, rewritten to use a temporary directory and a loopback address.
   def install(properties)
+    Lab::Packages.new(File.join(@directory, 'packages'), RELEASE_DIR).install_third_party(Lab::Series::ALL.first)
     single_node = links(count: 1)
     single_node['mariadb']['instances'].first['address'] = '127.0.0.1'
     render_job('mariadb', properties: properties, links: single_node, index: 0).each do |file, text|
@@ -32,27 +28,26 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
     %w[store/mariadb data/mariadb/tmp sys/run/mariadb sys/log/mariadb].each do |d|
       FileUtils.mkdir_p(File.join(@directory, d))
     end
-    FileUtils.chown_R('vcap', 'vcap', @directory)
+    FileUtils.chown_R('vcap', 'vcap', %w[jobs store data sys].map { |name| File.join(@directory, name) })
     File.join(@directory, 'jobs/mariadb/config/my.cnf')
   end
 
-  define_method(:with_paths) do |text|
-    debian_paths.reduce(text) { |t, (from, to)| t.gsub(from, to) }.gsub('/var/vcap', @directory)
-  end
-
+  def with_paths(text) = text.gsub('/var/vcap', @directory)
+  def server_package = File.join(@directory, 'packages/mariadb')
   def as_vcap = %w[setpriv --reuid=vcap --regid=vcap --init-groups]
 
   # Bootstraps a single member, runs `statement`, and stops it. Returns the rows and the error log.
   def bootstrap_and_query(properties, statement)
     my_cnf = install(properties)
-    output, status = Open3.capture2e(*as_vcap, 'mariadb-install-db', "--defaults-file=#{my_cnf}",
+    output, status = Open3.capture2e(*as_vcap, "#{server_package}/bin/mariadb-install-db",
+                                     "--defaults-file=#{my_cnf}", "--basedir=#{server_package}",
                                      '--auth-root-authentication-method=socket', '--auth-root-socket-user=vcap',
                                      '--skip-test-db')
     raise output unless status.success?
 
     script = <<~SH
       ip link set lo up
-      #{as_vcap.join(' ')} mariadbd --defaults-file=#{my_cnf} --wsrep-new-cluster & server=$!
+      #{as_vcap.join(' ')} #{server_package}/bin/mariadbd --defaults-file=#{my_cnf} --wsrep-new-cluster & server=$!
       trap 'kill $server; wait $server' EXIT
       for _ in $(seq 300); do
         result=$(#{as_vcap.join(' ')} mariadb --defaults-file=#{my_cnf} --batch --skip-column-names \\

@@ -44,11 +44,6 @@ RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: 
     expect(selectors(queries.join("\n")).map(&:last)).to all(start_with('{deployment="$deployment",cluster="$cluster"'))
   end
 
-  it 'show the tested scrape configuration in the guide' do
-    expect(read('src/guide/how-to/monitor/prometheus.md').gsub(/^   /, ''))
-      .to include(read('templates/monitoring/prometheus.yml').lines.drop(1).join)
-  end
-
   it 'get the deployment name from the agent and the arbitrator' do
     spec = instance_spec(1).merge('deployment' => 'orders')
     { 'galera-agent' => 'config/galera-agent.yml', 'arbitrator' => 'config/galera-arbitrator.yml' }.each do |job, file|

@@ -46,7 +46,8 @@ RSpec.describe 'ci/release compile' do
     expect(compiled_file('probe', 'env').lines(chomp: true)).to include(
       'BOSH_COMPILE_TARGET=/var/vcap/data/compile/probe', 'BOSH_INSTALL_TARGET=/var/vcap/packages/probe',
       'BOSH_PACKAGE_NAME=probe',
-      "BOSH_PACKAGE_VERSION=#{Release::Package.new('probe', root).fingerprint}", 'PATH=/usr/sbin:/usr/bin:/sbin:/bin'
+      "BOSH_PACKAGE_VERSION=#{Release::Package.new('probe', root).fingerprint}",
+      'PATH=/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin'
     )
     expect(compiled_file('probe', 'env')).not_to match(/^(HOME|CARGO\w*|GEM\w*|RUBY\w*)=/)
     expect(compiled_file('probe', 'pwd')).to eq("/var/vcap/data/compile/probe\n")

@@ -17,8 +17,8 @@ RSpec.describe 'ci/pipeline.yml' do
   end
 
   it 'calls only existing scripts, with options that they support' do
-    calls = commands.values.join("\n").scan(%r{(ci/[^\s;]+)([^;\n]*)})
-    expect(calls.map(&:first)).to include('ci/test', 'ci/release')
+    calls = commands.values.join("\n").scan(%r{(\.?ci/[^\s;]+)([^;\n]*)})
+    expect(calls.map(&:first)).to include('.ci/run', 'ci/release')
     calls.each do |script, arguments|
       expect(File.executable?(File.join(RELEASE_DIR, script))).to be(true), "there is no #{script}"
       expect(arguments.scan(/--[a-z-]+/) - read(script).scan(/--[a-z-]+/)).to eq([])

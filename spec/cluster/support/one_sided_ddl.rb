@@ -7,8 +7,7 @@ require_relative 'writer_helpers'
 # ClusterSpec::CLIENT_PROPERTIES.
 module OneSidedDdl
   ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD KEY (price)'
-  SHORT_TIMEOUT = 0.1
-  # An applier only warns about this block size. Unlike a timeout, it has that effect on the shipped servers too.
+  # An applier only warns about this block size.
   # With ALGORITHM=COPY, the statement would fail before it waits for a table lock.
   FAILS_ON_WRITER = ['SET innodb_strict_mode = ON', "#{ADD_DISCOUNT}, KEY_BLOCK_SIZE = 3"].freeze
 

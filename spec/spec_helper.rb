@@ -10,7 +10,7 @@ RSpec.configure do |config|
   end
   config.disable_monkey_patching!
   config.order = :defined
-  config.fail_if_no_examples = !ENV['TEST_MAY_BE_EMPTY']
+  config.fail_if_no_examples = true
   config.define_derived_metadata(:patched) do |metadata|
     next if Lab::Packages.patched?
 

@@ -44,8 +44,8 @@ module Chaos
     # Returns the GTID's sequence number and the changed rows of each transaction.
     def transactions(member)
       files = (closed_files(member) - @earlier_files.fetch(member)).map(&:first)
-      decoded = @lab.exec(member, '/usr/bin/mariadb-binlog', '--no-defaults', '--verbose', '--skip-gtid-strict-mode',
-                          '--base64-output=decode-rows', *files, chdir: DATA, limit: 120)
+      decoded = @lab.exec(member, @lab.series.program('mariadb-binlog'), '--no-defaults', '--verbose',
+                          '--skip-gtid-strict-mode', '--base64-output=decode-rows', *files, chdir: DATA, limit: 120)
       output_of(member, decoded).split(GTID).drop(1).each_slice(2).map do |number, events|
         rows = events.lines.grep(/\A### /).slice_before(TABLE).map(&:join)
         # A sequence only advances, so an applier that another has overtaken logs nothing for it.

@@ -12,7 +12,7 @@ class Lab
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check
                  my_print_defaults
-                 resolveip mariadb-dump mariadb-tzinfo-to-sql].freeze
+                 resolveip mariadb-binlog mariadb-dump mariadb-tzinfo-to-sql].freeze
     SST_SCRIPT = 'src/sst/wsrep_sst_paused_backup'
     # Every package of the release except the Rust toolchain, which only compilation VMs use.
     COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
@@ -48,6 +48,12 @@ class Lab
     # Returns the host path of the file that a lab would use for `path` in the package `name`.
     def self.file(name, path)
       compiled.include?(name) ? File.join(compiled_dir(name), path) : DEBIAN.fetch(name).fetch(path)
+    end
+
+    # Returns the host path of the MariaDB program that a lab of this series would use.
+    def self.program(series, name)
+      dir = compiled.include?(series.package) ? compiled_dir(series.package) : series.usr
+      Dir["#{dir}/{bin,sbin}/#{name}"].first or raise Error, "MariaDB #{series.name} has no #{name} in #{dir}"
     end
 
     attr_reader :compiled

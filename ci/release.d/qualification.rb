@@ -43,6 +43,7 @@ module Release
     # Runs the named rows and parts, or else all checks that have not passed on the commit.
     def run(names = [])
       selected = names.empty? ? @checks.reject { |check| passed_on_commit?(check) } : checks_named(names)
+      lock
       check_out
       selected.each do |check|
         collect_results until room_for?(check)
@@ -51,6 +52,7 @@ module Release
       collect_results until @running.empty?
     ensure
       stop(@running)
+      @lock&.close
     end
 
     def table
@@ -79,8 +81,8 @@ module Release
     end
 
     def exit_code
-      verdicts = @checks.group_by(&:row).values.map { |parts| verdict(parts) }
-      return 1 if verdicts.any?(/\Afailed/)
+      on_commit = @checks.select { |check| @results.dig(check.name, 'commit') == commit }
+      return 1 if on_commit.any? { |check| outcome(check) == 'failed' || tested_nothing?(parts_of(check)) }
 
       @checks.all? { |check| passed_on_commit?(check) } ? 0 : 3
     end
@@ -97,10 +99,20 @@ module Release
       status.success? ? output.strip : raise(Refused, "`git #{arguments.join(' ')}` failed: #{output}")
     end
 
+    # The checks inherit the lock, so that it also covers one that has outlived its run.
+    def lock
+      @lock = File.open(File.join(FileUtils.mkdir_p(@dir).first, 'lock'), File::CREAT | File::RDWR)
+      @lock.flock(File::LOCK_EX | File::LOCK_NB) or raise Refused, "another run, or one of its checks, uses #{clone}"
+    end
+
     # The clone keeps its ignored files, such as the build, from one run to the next.
     def check_out
       warn "qualifying #{commit}"
-      git('clone', '--quiet', '--shared', '--no-checkout', @root, clone) unless Dir.exist?(clone)
+      git('init', '--quiet', clone)
+      git('fetch', '--quiet', '--force', '--tags', '--update-shallow', @root, commit, chdir: clone)
+      # One check reads the logs that the chaos checks have left.
+      is_same_commit = shell('git rev-parse --quiet --verify HEAD').first.strip == commit
+      FileUtils.rm_rf(File.join(clone, 'target/chaos/server-logs')) unless is_same_commit
       git('checkout', '--quiet', '--force', '--detach', commit, chdir: clone)
       git('clean', '--quiet', '--force', '-d', chdir: clone)
       # Debian may no longer have the archives.
@@ -113,7 +125,16 @@ module Release
     end
 
     def outcome(check) = @results.dig(check.name, 'outcome') || 'not run'
-    def passed_on_commit?(check) = outcome(check) == 'passed' && @results.dig(check.name, 'commit') == commit
+    def parts_of(check) = @checks.select { |part| part.row == check.row }
+
+    def passed_on_commit?(check)
+      outcome(check) == 'passed' && @results.dig(check.name, 'commit') == commit && !tested_nothing?(parts_of(check))
+    end
+
+    # One part may be empty, such as a spec file whose examples are all in the gate.
+    def tested_nothing?(parts)
+      parts.all? { |part| outcome(part) == 'passed' } && parts.any?(&:counts) && counts_of(parts).empty?
+    end
 
     def checks_named(names)
       named = names.flat_map do |name|
@@ -139,7 +160,7 @@ module Release
       # The lab's variables would change what is tested.
       env = ENV.keys.grep(/\A(LAB|LAB_.*|UPDATE_GOLDEN|GOLDEN)\z/).to_h { |name| [name, nil] }
       pid = spawn(env, 'bash', '-euo', 'pipefail', '-c', check.command,
-                  chdir: clone, pgroup: true, in: File::NULL, %i[out err] => log)
+                  chdir: clone, pgroup: true, in: File::NULL, %i[out err] => log, @lock => @lock)
       @running << RunningCheck.new(check, pid, log, now + @time_limit)
     end
 
@@ -194,11 +215,10 @@ module Release
       {}.merge(*counts) { |_, total, count| total + count }.select { |_, total| total.positive? }
     end
 
-    # Returns the result of a row. One part may be empty, such as a spec file whose examples are all in the gate.
+    # Returns the result of a row.
     def verdict(parts)
       open = parts.reject { |part| outcome(part) == 'passed' }
-      is_empty = parts.any?(&:counts) && counts_of(parts).empty?
-      return is_empty ? 'failed: it tested nothing' : 'passed' if open.empty?
+      return tested_nothing?(parts) ? 'failed: it tested nothing' : 'passed' if open.empty?
 
       failed = open.select { |part| outcome(part) == 'failed' }
       state = failed.any? ? 'failed' : 'not run'

@@ -74,7 +74,7 @@ slowest_first() {
 files_tagged() {
   local dir=$1 tags
   tags=$(IFS='|'; echo "${*:2}")
-  grep -rlE --include='*_spec.rb' "[ (]:($tags)\b|[ (]($tags): " "$dir" | slowest_first
+  grep -rlE --include='*_spec.rb' " :($tags)\b| ($tags): [a-z]" "$dir" | slowest_first
 }
 
 # add_check NAME COMMAND...: adds a check that runs no lab.
@@ -102,6 +102,7 @@ run_rspec() {
 }
 
 has_passed() { [ "$(cat "$results/$1.status" 2>/dev/null)" = 0 ]; }
+has_skipped() { grep -qs '"status":"pending"' "$results/$1.json"; }
 
 # select_checks SUITE: drops the checks that are not named, and with `only_failed` those that have passed. Forgets the
 # earlier results of the rest, so that a check counts as failed if the run is interrupted before the check ends.
@@ -111,7 +112,7 @@ select_checks() {
   mkdir -p "$results"
   for name in "${named_checks[@]:-${checks[@]}}"; do
     [ -n "${commands[$name]:-}" ] || { echo "ci/test: unknown check $name; choose from: ${checks[*]}" >&2; exit 2; }
-    if $only_failed && has_passed "$name"; then continue; fi
+    if $only_failed && has_passed "$name" && { $may_skip || ! has_skipped "$name"; }; then continue; fi
     rm -f "$results/$name".{status,out,json}
     selected+=("$name")
   done

@@ -115,7 +115,7 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     lab.start(2)
     expect(rows(2, 'SHOW DATABASES').flatten).not_to include('only_here')
     expect(old_data_dirs(2) - before).to match([/data\.quarantined-/])
-    server = %W[mariadbd --no-defaults --user=vcap --bootstrap --innodb-log-file-size=16M
+    server = %W[#{lab.series.program('mariadbd')} --no-defaults --user=vcap --bootstrap --innodb-log-file-size=16M
                 --datadir=#{(old_data_dirs(2) - before).first}]
     expect(lab.exec(2, *server, stdin: "SELECT * FROM only_here.t INTO OUTFILE '/tmp/kept';\n")).to be_ok
     expect(lab.exec(2, 'cat', '/tmp/kept').out).to eq("7\n")

@@ -19,7 +19,7 @@ RSpec.describe 'job mariadb: the series property', type: :rendering do
         .scan(/"(\w+)"/).flatten
     end
     help = lambda do |series, *options|
-      server = "#{Lab::Series.named(series).usr}/sbin/mariadbd"
+      server = Lab::Packages.program(Lab::Series.named(series), 'mariadbd')
       Dir.mktmpdir do |dir|
         Open3.capture2e(server, '--no-defaults', "--datadir=#{dir}", *options.map { |o| "--#{o}=1" }, '--verbose',
                         '--help')
@@ -35,26 +35,27 @@ RSpec.describe 'job mariadb: the series property', type: :rendering do
 
   { '10.11' => {}, '11.8' => { mariadb_11_8: true } }.each do |name, tags|
     it "reserves database names on #{name} without making an SST keep the files of those names", **tags do
-      usr = Lab::Series.named(name).usr
+      server, print_defaults, sst_common =
+        %w[mariadbd my_print_defaults wsrep_sst_common].map { |it| Lab::Packages.program(Lab::Series.named(name), it) }
       Dir.mktmpdir do |dir|
         FileUtils.mkdir_p(%w[store/mariadb/data data/mariadb/tmp].map { |path| File.join(dir, path) })
         File.write("#{dir}/my.cnf",
                    files(name).fetch('config/my.cnf').gsub(/^(wsrep_provider|log_error|basedir|\w+_dir) = .*/, '')
                      .gsub('/var/vcap', dir))
         defaults = "--defaults-file=#{dir}/my.cnf"
-        help, = Open3.capture2e("#{usr}/sbin/mariadbd", defaults, '--wsrep-on=OFF', '--verbose', '--help')
+        help, = Open3.capture2e(server, defaults, '--wsrep-on=OFF', '--verbose', '--help')
         expect(help[/^ignore-db-dirs +(\S+)/, 1]&.split(','))
           .to include('undo001', 'ib_buffer_pool', 'xtrabackup_checkpoints')
 
         # The joiner keeps what this function prints. The script of 10.11.19 does not have it yet.
-        function = File.read("#{usr}/bin/wsrep_sst_common")[/^get_ignore_db_dirs\(\).*?^}$/m]
+        function = File.read(sst_common)[/^get_ignore_db_dirs\(\).*?^}$/m]
         if function || name == '11.8'
-          environment = { 'MY_PRINT_DEFAULTS' => "#{usr}/bin/my_print_defaults", 'WSREP_SST_OPT_DEFAULT' => defaults }
+          environment = { 'MY_PRINT_DEFAULTS' => print_defaults, 'WSREP_SST_OPT_DEFAULT' => defaults }
           expect(Open3.capture2e(environment, 'bash', '-c', "#{function}\nget_ignore_db_dirs --mysqld"))
             .to match(["\n", be_success])
         end
         # The spellings that the function of 11.8.10 recognizes.
-        options, = Open3.capture2e("#{usr}/bin/my_print_defaults", defaults, '--mysqld')
+        options, = Open3.capture2e(print_defaults, defaults, '--mysqld')
         expect(options).to include('undo001')
         expect(options.lines.grep(/\A--(loose-)?ignore[-_]db[-_]dir/)).to eq([])
       end

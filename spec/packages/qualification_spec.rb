@@ -103,6 +103,20 @@ RSpec.describe Release::Qualification do
     expect(qualify(checks).table.scan(/(\d) examples \| passed/).flatten).to eq(%w[1 1])
   end
 
+  it 'repeats a check that has tested nothing' do
+    checks = [check('empty', 'cat $out/count || true')]
+    expect(qualify(checks).exit_code).to eq(1)
+    shell('echo 1 examples >target/count')
+    expect(qualify(checks).exit_code).to eq(0)
+  end
+
+  it 'refuses to run while a check of another run is alive' do
+    qualify([check('leaving', 'setsid sleep 60 & echo $! >$out/pid; echo 1 examples')])
+    expect { described_class.new(@root, [check('next')]).run }.to raise_error(described_class::Refused, /another run/)
+  ensure
+    Process.kill('KILL', Integer(File.read("#{@root}/target/pid")))
+  end
+
   it 'refuses a commit that does not exist' do
     expect { described_class.new(@root, [], commit: 'nothing') }.to raise_error(described_class::Refused, /nothing/)
   end

@@ -20,7 +20,7 @@ use serde_json::json;
 /// Interval at which the other agents are polled for newer maintenance records.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(4);
 /// Interval between `maintenance.expired` warnings while an expired maintenance is still on.
-const EXPIRY_REMINDER_INTERVAL: Duration = Duration::from_secs(3600);
+const EXPIRY_REMINDER_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Updates this member's maintenance records from operator requests and peers. Nothing else writes them.
 #[derive(Debug)]

@@ -29,7 +29,7 @@ struct Message {
 
 /// Returns the seqno in the name of a `GRA_THREAD_SEQNO_v2.log` file, in which an applier saves a write set that failed.
 pub fn parse_gra_file_name(name: &str) -> Option<u64> {
-    name.strip_prefix("GRA_")?.strip_suffix("_v2.log")?.split_once('_')?.1.parse().ok()
+    name.strip_circumfix("GRA_", "_v2.log")?.split_once('_')?.1.parse().ok()
 }
 
 /// Returns the position of the DDL statement over which the server left the cluster, if that statement failed here.

@@ -22,9 +22,16 @@ impl Timestamp {
     pub fn parse(text: &str) -> Option<Timestamp> {
         // RFC 3339 allows a lowercase `t` and `z`.
         let text = text.trim().to_ascii_uppercase();
+        // chrono accepts fields of one digit, so it would misread a time that has been cut off.
+        let mut fields = text.split('.').next()?.split(|c: char| !c.is_ascii_digit());
+        if fields.any(|field| field.len() == 1) {
+            return None;
+        }
         let (date, rest) = NaiveDate::parse_and_remainder(&text, "%F").ok()?;
         let (time, zone) = match rest.strip_prefix(['T', ' ']) {
             Some(clock) => ["%T%.f", "%R"].iter().find_map(|form| NaiveTime::parse_and_remainder(clock, form).ok())?,
+            // `2026-11-21-14` may mean an hour or an offset.
+            None if rest.len() == "-14".len() => return None,
             None => (NaiveTime::MIN, rest),
         };
         let offset = if zone.is_empty() { Utc.fix() } else { parse_utc_offset(zone)? };
@@ -161,6 +168,10 @@ mod tests {
             ("2026-12-26+02:00", Some("2026-12-25T22:00:00.000Z")),
             ("2026-12-26T14:25:61", None),
             ("26-12-26T14:25", None),
+            ("2026-12-26 14:2", None),
+            ("2026-12-26 14:25:3", None),
+            ("2026-12-2", None),
+            ("2026-12-26-14", None),
             ("2026-12-26T14:25:03.120+24:00", None),
             ("2026-12-26T14:25:03.120+02:60", None),
             ("2026-12-26T14:25:03.120Z+02:00", None),

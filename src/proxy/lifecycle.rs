@@ -1,14 +1,13 @@
 //! Commands that BOSH and operators run against a running proxy: drain, reload, wait for startup, and health check.
 
 use std::fmt::Display;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use host::agent_api::client::{block_on, http_client_builder};
 use host::log;
 use host::mariadbd::wait_for_exit;
-use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::Signal;
 
 use super::config::ProxyConfig;
@@ -47,15 +46,15 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
 }
 
 pub fn is_draining(config: &ProxyConfig) -> bool {
-    matches!(try_lock_run_dir(config, FlockArg::LockSharedNonblock), Ok(None))
+    matches!(try_lock_run_dir(config, File::try_lock_shared), Ok(None))
 }
 
 /// Waits for any running reload, and blocks further ones until the guard is dropped. A reload during a drain would
 /// start a worker that reopens the ports, and its clients would then be disconnected.
-fn block_reloads(config: &ProxyConfig) -> Result<Flock<File>> {
+fn block_reloads(config: &ProxyConfig) -> Result<File> {
     let started_at = Instant::now();
     loop {
-        match try_lock_run_dir(config, FlockArg::LockExclusiveNonblock)? {
+        match try_lock_run_dir(config, File::try_lock)? {
             Some(guard) => return Ok(guard),
             None => ensure!(
                 started_at.elapsed() < STARTUP_TIMEOUT + HARD_STOP_MARGIN,
@@ -68,14 +67,14 @@ fn block_reloads(config: &ProxyConfig) -> Result<Flock<File>> {
 
 /// Tries to take the lock that reloads hold shared and a drain holds exclusively; `None` if it is taken. Locking the
 /// directory itself works even on a full disk.
-fn try_lock_run_dir(config: &ProxyConfig, mode: FlockArg) -> Result<Option<Flock<File>>> {
+fn try_lock_run_dir(config: &ProxyConfig, try_lock: fn(&File) -> Result<(), TryLockError>) -> Result<Option<File>> {
     let dir = File::open(&config.run_dir).with_context(|| format!("could not open {}", config.run_dir.display()))?;
-    Ok(Flock::lock(dir, mode).ok())
+    Ok(try_lock(&dir).ok().map(|()| dir))
 }
 
 /// Reloads HAProxy's configuration. Existing connections stay open for at most `drain.timeout`.
 pub fn reload(config: &ProxyConfig) -> Result<String> {
-    let _no_drain = try_lock_run_dir(config, FlockArg::LockSharedNonblock)?
+    let _no_drain = try_lock_run_dir(config, File::try_lock_shared)?
         .context("not reloading, because this proxy is draining. Its next start loads the new configuration")?;
     let master = haproxy::find_master_process(config).context("HAProxy is not running; start it with monit")?;
     haproxy::validate_config(config)?;

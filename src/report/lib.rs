@@ -223,7 +223,7 @@ impl CollectedReportData {
 /// Reads a member's journals from the report in `dir`. A missing journal is already listed among the caveats.
 fn read_journals(dir: &Path, peer: &PeerStatus) -> MemberJournal {
     let member_dir = dir.join(member_dir_name(&peer.member.name));
-    let read = |name| String::from_utf8_lossy(&fs::read(member_dir.join(name)).unwrap_or_default()).into_owned();
+    let read = |name| String::from_utf8_lossy_owned(fs::read(member_dir.join(name)).unwrap_or_default());
     let running_since = peer.observation().and_then(|observation| {
         observation.process.as_ref().filter(|process| !process.is_offline_run)?;
         let uptime = Duration::from_secs(observation.process_uptime_secs?);

@@ -53,7 +53,7 @@ use self::table_monitor::TableMonitor;
 
 const SST_PORT: u16 = 4444;
 /// Time for which a failed SST is reported. A donor that is avoided gets no chance to succeed.
-const SST_FAILURE_PERIOD: Duration = Duration::from_secs(30 * 60);
+const SST_FAILURE_PERIOD: Duration = Duration::from_mins(30);
 const ARBITRATOR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Findings from the tail of the MariaDB error log.

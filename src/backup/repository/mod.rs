@@ -567,7 +567,7 @@ fn manifest_key(name: &str) -> String {
 }
 
 fn parse_verification_number(name: &str, key: &str) -> Option<u32> {
-    key.strip_prefix(&format!("full/{name}/verified-"))?.strip_suffix(".json")?.parse().ok()
+    key.strip_circumfix(&format!("full/{name}/verified-"), ".json")?.parse().ok()
 }
 
 pub(crate) fn data_object_key(name: &str, encrypted: bool) -> String {

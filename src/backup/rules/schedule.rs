@@ -67,7 +67,7 @@ impl DueTask {
 
 /// How long an automatic backup is kept in use if it has the fault that it was meant to fix. The cause, such as a
 /// statement that cannot be replayed, may recur after every backup.
-const REPEATED_FAULT_DELAY: Duration = Duration::from_secs(24 * 3600);
+const REPEATED_FAULT_DELAY: Duration = Duration::from_hours(24);
 
 /// Returns why a backup is due, if one is. `newest` is the newest backup of the cluster's current data.
 fn due_backup_trigger(

@@ -19,7 +19,7 @@ pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String>
     file.seek(SeekFrom::Start(offset.max(length.saturating_sub(max_bytes))))?;
     let mut bytes = Vec::new();
     file.take(max_bytes).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 /// Opens a log for appending, and creates it if it is missing.
@@ -75,7 +75,7 @@ pub fn remove_durably(path: &Path) -> Result<()> {
 /// reject.
 pub fn read_if_exists(path: &Path) -> io::Result<Option<String>> {
     match fs::read(path) {
-        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy_owned(bytes))),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(e),
     }

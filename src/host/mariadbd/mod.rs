@@ -86,7 +86,7 @@ fn wsrep_status_path(config: &MemberConfig) -> std::path::PathBuf {
 /// read, or an operator has started a server since.
 pub fn read_wsrep_status_file(config: &MemberConfig) -> Option<String> {
     let bytes = std::fs::read(wsrep_status_path(config)).ok().filter(|_| !start_marks::has_manual_start(config))?;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
+    Some(String::from_utf8_lossy_owned(bytes))
 }
 
 /// Returns whether the server that the supervisor started last has [lost a vote](galera::lost_vote::is_vote_within_sst)
@@ -239,7 +239,7 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
         .with_context(|| format!("could not start {} --wsrep-recover", config.mariadb.program.display()))?;
     let read_output = || {
         let output = fs::read(&output_path).with_context(|| format!("could not read {}", output_path.display()))?;
-        anyhow::Ok(String::from_utf8_lossy(&output).into_owned())
+        anyhow::Ok(String::from_utf8_lossy_owned(output))
     };
     let has_position = || read_output().is_ok_and(|output| parse_recovered_position(&output).is_some());
     let is_stalled =

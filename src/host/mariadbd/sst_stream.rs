@@ -106,7 +106,7 @@ impl<R: Read> MbstreamChunkReader<R> {
         let name = read_at_most(&mut self.input, length)?;
         ensure!(name.len() as u64 == length, TruncatedStream);
         self.consumed.extend(&name);
-        Ok(String::from_utf8_lossy(&name).into_owned())
+        Ok(String::from_utf8_lossy_owned(name))
     }
 }
 

@@ -384,8 +384,7 @@ fn sst_script_pids(server: i32, role: &str) -> Vec<i32> {
 }
 
 fn is_sst_script_with_role(arguments: &[String], role: &str) -> bool {
-    let names_role = |pair: &[String]| matches!(pair, [name, value] if name == "--role" && value == role);
-    is_sst_script(arguments) && arguments.windows(2).any(names_role)
+    is_sst_script(arguments) && arguments.array_windows().any(|[name, value]| name == "--role" && value == role)
 }
 
 /// Kills the donor SST scripts of `server` and their descendants, but not the server. Returns the number of scripts.

@@ -177,7 +177,7 @@ fn capture_output(mut pipe: impl Read + Send + 'static) -> std::sync::mpsc::Rece
             let room = MAX_OUTPUT_BYTES.saturating_sub(text.len()).min(read);
             text.extend_from_slice(buffer.get(..room).unwrap_or_default());
         }
-        let _ = sender.send(String::from_utf8_lossy(&text).into_owned());
+        let _ = sender.send(String::from_utf8_lossy_owned(text));
     });
     output
 }

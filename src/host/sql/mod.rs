@@ -49,7 +49,7 @@ pub struct LossyUtf8Column(pub String);
 
 impl From<Vec<u8>> for LossyUtf8Column {
     fn from(bytes: Vec<u8>) -> LossyUtf8Column {
-        LossyUtf8Column(String::from_utf8_lossy(&bytes).into_owned())
+        LossyUtf8Column(String::from_utf8_lossy_owned(bytes))
     }
 }
 
@@ -74,7 +74,7 @@ pub fn connect_with_timeout(socket: &Path, user: &str, read_timeout: Duration) -
 /// Connects with a 24-hour read timeout, for statements that can block, such as `CREATE USER` behind a long `ALTER
 /// TABLE`. With a short timeout, each retry would leave another session waiting on the server.
 pub fn connect_for_long_statements(socket: &Path, user: &str) -> mysql::Result<Conn> {
-    connect_long_lived(socket, user, Duration::from_secs(24 * 3600))
+    connect_long_lived(socket, user, Duration::from_hours(24))
 }
 
 /// Opens a connection that the caller keeps, and whose statements may each take up to `read_timeout`.
@@ -568,7 +568,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mysqld.sock");
         let listener = std::os::unix::net::UnixListener::bind(&path).unwrap();
-        let error = connect_with_timeout(&path, "x", Duration::from_secs(3600)).unwrap_err();
+        let error = connect_with_timeout(&path, "x", Duration::from_hours(1)).unwrap_err();
         assert_eq!(classify_error(&error), SqlProbe::TimedOut);
         let _unanswered = listener.accept().unwrap();
 

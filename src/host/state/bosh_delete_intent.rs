@@ -13,7 +13,7 @@ use crate::files::{read_if_exists, remove_durably, write_atomically};
 
 /// Maximum age of the delete intent that `pre-stop` saved. An older one is ignored: it belongs to an earlier stop that
 /// never reached drain.
-const MAX_AGE: Duration = Duration::from_secs(3600);
+const MAX_AGE: Duration = Duration::from_hours(1);
 
 /// BOSH's plan for the instance and the deployment after the current stop. Each value is `keep` or `delete`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

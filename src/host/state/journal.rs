@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use galera::timestamp::Timestamp;
-use nix::fcntl::{Flock, FlockArg};
 use protocol::types::crash_stats::CrashStats;
 use serde_json::{Value, json};
 
@@ -44,7 +43,7 @@ impl Journal {
 
     /// Returns `mariadbd` crash statistics and the time of each crash, computed from the tail of the journal.
     pub fn crash_history(&self, now: Timestamp) -> (CrashStats, Vec<Timestamp>) {
-        const HOUR: Duration = Duration::from_secs(3600);
+        const HOUR: Duration = Duration::from_hours(1);
         let (mut crash_stats, mut crash_times) = (CrashStats::default(), Vec::new());
         let is_relevant =
             |line: &&str| ["\"mariadbd.crashed\"", "\"view.changed\"", "\"leave\""].iter().any(|e| line.contains(e));
@@ -100,7 +99,7 @@ impl Journal {
     pub fn read_recent_events(&self) -> String {
         const MAX_BYTES: u64 = 1024 * 1024;
         let newer = read_tail(&self.path, 0, MAX_BYTES).unwrap_or_default();
-        let older = read_tail(&self.path.with_extension("jsonl.1"), 0, MAX_BYTES.saturating_sub(newer.len() as u64));
+        let older = read_tail(&self.path.with_added_extension("1"), 0, MAX_BYTES.saturating_sub(newer.len() as u64));
         older.unwrap_or_default() + &newer
     }
 
@@ -125,9 +124,8 @@ impl Journal {
             .mode(0o640)
             .open(path)
             .context("could not open the journal's lock")?;
-        let _locked =
-            Flock::lock(file, FlockArg::LockExclusive).map_err(|(_, e)| e).context("could not lock the journal")?;
-        if self.needs_rotation() { rename_durably(&self.path, &self.path.with_extension("jsonl.1")) } else { Ok(()) }
+        file.lock().context("could not lock the journal")?;
+        if self.needs_rotation() { rename_durably(&self.path, &self.path.with_added_extension("1")) } else { Ok(()) }
     }
 
     fn append(&self, event: &str, details: &Value) -> Result<()> {

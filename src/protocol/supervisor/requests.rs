@@ -15,7 +15,7 @@ use crate::types::control::{ControlReply, ControlRequest};
 use crate::types::fence::{self, BootstrapRequest, Fence, FenceRefused, OperationOutcome, RequestedStartMode};
 
 /// Upper limit for the timeout in a shutdown request, so that adding it to an `Instant` cannot overflow.
-const MAX_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+const MAX_SHUTDOWN_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// The effects that carry out a control request and the step that replies to it, or the reason for refusing it.
 pub(super) type RequestPlan = Result<(Vec<Effect>, AfterEffects), RequestError>;

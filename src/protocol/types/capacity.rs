@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The downtime that a member should survive without needing an SST. BOSH recreates a VM in less. Also the window over
 /// which the write rate is measured.
-pub const TARGET_IST_WINDOW: Duration = Duration::from_secs(30 * 60);
+pub const TARGET_IST_WINDOW: Duration = Duration::from_mins(30);
 
 /// A member's durability setting, sizes and write load. A field is `None` until it has been measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -284,7 +284,7 @@ impl<R: Read> RedactingLineReader<R> {
         } else {
             self.reader.skip_until(b'\n').ok()?;
         }
-        Some(String::from_utf8_lossy(&line).into_owned())
+        Some(String::from_utf8_lossy_owned(line))
     }
 }
 

@@ -33,7 +33,7 @@ pub struct ReportWindowAndLimit {
 /// Hard limit on the size of one member's part of a report, regardless of the requested size.
 pub const MAX_MEMBER_REPORT_BYTES: u64 = 64 * 1024 * 1024;
 /// Time range that a report covers, back from now, unless the operator specifies one.
-pub const DEFAULT_REPORT_WINDOW: Duration = Duration::from_secs(2 * 3600);
+pub const DEFAULT_REPORT_WINDOW: Duration = Duration::from_hours(2);
 /// Approximate maximum size of a text chunk.
 const CHUNK_BYTES: usize = 16 * 1024;
 

@@ -266,7 +266,7 @@ fn list_files(dir: &Path) -> Vec<(PathBuf, String)> {
 pub(super) fn read_truncated(path: &Path, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     File::open(path)?.take(max_bytes).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 #[cfg(test)]

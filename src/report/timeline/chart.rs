@@ -42,7 +42,7 @@ impl TimeScale {
         timestamps.extend(timeline.lanes.iter().flat_map(|lane| &lane.intervals).flat_map(|i| [i.from, i.to]));
         timestamps.sort();
         timestamps.dedup();
-        let gaps: Vec<u64> = timestamps.windows(2).filter_map(|w| Some(w.last()?.millis_since(*w.first()?))).collect();
+        let gaps: Vec<u64> = timestamps.array_windows().map(|[earlier, later]| later.millis_since(*earlier)).collect();
         let busy: u64 = gaps.iter().map(|g| (*g).min(20_000)).sum();
         let longest = (busy / 4).max(20_000);
         // Give very short gaps a minimum width, so that bursts of events stay readable.

@@ -95,8 +95,8 @@ fn check_and_leave(config: &MemberConfig, restarts: bool) -> Result<DrainOutcome
 
 /// Warns if the other members' gcache, which normally has this member's size, will not cover its absence.
 fn warn_if_sst_is_likely(config: &MemberConfig, restarts: bool) -> Result<()> {
-    const TYPICAL_RESTART: Duration = Duration::from_secs(2 * 60);
-    const TYPICAL_VM_RECREATION: Duration = Duration::from_secs(10 * 60);
+    const TYPICAL_RESTART: Duration = Duration::from_mins(2);
+    const TYPICAL_VM_RECREATION: Duration = Duration::from_mins(10);
     let (own, peers) = config.self_and_peers()?;
     if peers.is_empty() {
         return Ok(());

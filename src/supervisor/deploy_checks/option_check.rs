@@ -81,7 +81,7 @@ fn dry_run(
             .spawn()?;
         let progress = CancellableJobProgress::default();
         let status = wait_with_stall_timeout(&mut child, "mariadbd", DRY_RUN_STALL_TIMEOUT, &progress)?;
-        Ok((status, String::from_utf8_lossy(&fs::read(&stderr_path)?).into_owned()))
+        Ok((status, String::from_utf8_lossy_owned(fs::read(&stderr_path)?)))
     };
     run().context("could not check the options in my.cnf")
 }

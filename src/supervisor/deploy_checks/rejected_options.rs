@@ -63,7 +63,7 @@ fn parse_server_options(my_cnf: &str) -> Vec<ServerOption<'_>> {
             section_count += usize::from(current_section.is_some());
         } else if let Some(section) = current_section {
             let (name, value) = line.split_once('=').map_or((line, ""), |(name, value)| (name.trim(), value.trim()));
-            let value = value.strip_prefix('"').and_then(|value| value.strip_suffix('"')).unwrap_or(value);
+            let value = value.strip_circumfix('"', '"').unwrap_or(value);
             options.push(ServerOption { section, is_additional: section_count > 1, name, value });
         }
     }

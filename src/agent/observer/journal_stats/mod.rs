@@ -10,7 +10,7 @@ use galera::timestamp::Timestamp;
 use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, ParsedJournalLine, SST_MEASURED_EVENT};
 use serde_json::Value;
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 /// The journal events that are published in observations, each with the details to keep. Those details are short and
 /// contain no text from clients or operators.
 const PUBLISHED_EVENTS: [(&str, &[&str]); 7] = [

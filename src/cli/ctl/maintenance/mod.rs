@@ -23,7 +23,7 @@ use self::controller::{EnableMaintenanceRequest, MaintenanceController};
 use super::JsonArgs;
 
 /// Duration of a maintenance if neither `--for` nor `--until` is given.
-const DEFAULT_DURATION: Duration = Duration::from_secs(2 * 3600);
+const DEFAULT_DURATION: Duration = Duration::from_hours(2);
 
 /// Arguments of `galera-ctl maintenance`.
 #[derive(Args)]

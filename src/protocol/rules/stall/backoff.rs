@@ -7,7 +7,7 @@ const FIRST_BACKOFF: Duration = Duration::from_secs(10);
 const FIRST_FLAPPING_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(600);
 /// Time without a removal after which the backoff starts again at its first value.
-const BACKOFF_RESET: Duration = Duration::from_secs(3600);
+const BACKOFF_RESET: Duration = Duration::from_hours(1);
 
 /// All times are offsets from the same starting instant.
 #[derive(Debug, Default)]

@@ -34,48 +34,53 @@ module Release
     command += " --#{kind}" if kind != 'operations'
     on_servers.call("chaos-#{kind}/#{seeds.first}", "#{with_build}; #{command}", schedules, labs: 1)
   end
-  spec_files = Dir.glob('*_spec.rb', base: File.expand_path('../../spec/cluster', __dir__))
-  extended_clusters = spec_files.map do |file|
-    name = file.delete_suffix('_spec.rb')
-    labs = %w[lab second_site].include?(name) ? 2 : 1
-    on_servers.call("extended/#{name}", "ci/test --extended cluster-#{name}", labs: labs)
+  # One part for each cluster spec of the commit.
+  extended_clusters = lambda do |commit|
+    root = File.expand_path('../..', __dir__)
+    files = IO.popen(%W[git ls-tree --name-only #{commit}:spec/cluster], chdir: root, &:read)
+    files.scan(/^(\w+)_spec\.rb$/).map do |name,|
+      labs = %w[lab second_site].include?(name) ? 2 : 1
+      on_servers.call("extended/#{name}", "ci/test --extended cluster-#{name}", labs: labs)
+    end
   end
   packages = %w[galera-4 haproxy socat mariadb mariadb-11-8 mariadb-galera galera-backup]
   compile = ->(*names) { "ci/setup packages; ci/release blobs; ci/release compile #{names.join(' ')}" }
   bosh = { 'the BOSH CLI' => 'command -v bosh' }
   model_counts = { 'configurations searched completely' => /, all \|/, 'in part' => /, not all \|/ }
 
-  CHECKS = [
-    Check.new(name: 'demo', command: 'ci/demo', counts: { 'outages' => /== Outage \d/ }, versions: debian),
-    # The later labs then use the release's HAProxy and socat too.
-    *packages.map { |name| Check.new(name: "compile/#{name}", command: compile.call(name)) },
-    on_servers.call('gate/without-labs', 'ci/test --no-clusters', tests.merge(examples)),
-    on_servers.call('gate/clusters', 'LAB_COMPILED=1 ci/test --clusters'),
-    on_servers.call('gate-11.8', 'LAB_COMPILED=1 ci/test --clusters', series: '11.8'),
-    on_servers.call('extended/without-labs', 'ci/test --extended rust jobs', tests.merge(examples)),
-    # The package specs skip an example without the blobs.
-    on_servers.call('extended/packages', 'ci/release blobs; ci/test --extended packages', needs: bosh),
-    *extended_clusters,
-    on_servers.call('restores', "#{with_build}; ci/test restores", labs: 1),
-    on_servers.call('random-restores', "#{with_build}; LAB=random ci/test random-restores --seed 1",
-                    { 'targets' => / s  ok / }, labs: 1),
-    on_servers.call('drivers', "#{with_build}; ci/test drivers", labs: 1),
-    on_servers.call('applications', "#{with_build}; ci/test applications", labs: 1),
-    *chaos,
-    on_servers.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
-                    { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ },
-                    needs: { 'the logs of the chaos checks' => 'test -d target/chaos/server-logs' }),
-    on_servers.call('integrations', 'LAB_SERIES=11.8 ci/setup servers; ci/test integrations',
-                    needs: { 'micromamba' => 'command -v micromamba' }),
-    on_servers.call('update', 'ci/test update', labs: 1),
-    on_servers.call('replay', 'ci/test replay', { 'replayed tests' => /: (\d+) of \d+ tests replayed/ }),
-    on_servers.call('packages', "#{compile.call(*packages)}; ci/test packages"),
-    Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
-    # A release may change no pure code.
-    Check.new(name: 'mutants', command: 'ci/test mutants', versions: rust),
-    Check.new(name: 'fuzz', command: 'ci/test fuzz 2', counts: { 'executions' => / (\d+) executions/ },
-              versions: rust, needs: { 'cargo-fuzz' => 'command -v cargo-fuzz' }),
-    Check.new(name: 'tarball', command: 'ci/release target/mariadb-galera.tgz', versions: 'bosh --version | sed -n 1p',
-              needs: bosh)
-  ].freeze
+  define_singleton_method(:checks_of) do |commit|
+    [
+      Check.new(name: 'demo', command: 'ci/demo', counts: { 'outages' => /== Outage \d/ }, versions: debian),
+      # The later labs then use the release's HAProxy and socat too.
+      *packages.map { |name| Check.new(name: "compile/#{name}", command: compile.call(name)) },
+      on_servers.call('gate/without-labs', 'ci/test --no-clusters', tests.merge(examples)),
+      on_servers.call('gate/clusters', 'LAB_COMPILED=1 ci/test --clusters'),
+      on_servers.call('gate-11.8', 'LAB_COMPILED=1 ci/test --clusters', series: '11.8'),
+      on_servers.call('extended/without-labs', 'ci/test --extended rust jobs', tests.merge(examples)),
+      # The package specs skip an example without the blobs.
+      on_servers.call('extended/packages', 'ci/release blobs; ci/test --extended packages', needs: bosh),
+      *extended_clusters.call(commit),
+      on_servers.call('restores', "#{with_build}; ci/test restores", labs: 1),
+      on_servers.call('random-restores', "#{with_build}; LAB=random ci/test random-restores --seed 1",
+                      { 'targets' => / s  ok / }, labs: 1),
+      on_servers.call('drivers', "#{with_build}; ci/test drivers", labs: 1),
+      on_servers.call('applications', "#{with_build}; ci/test applications", labs: 1),
+      *chaos,
+      on_servers.call('chaos-logs', 'cargo test --locked -p model -- --ignored --nocapture recorded_chaos_logs',
+                      { 'state exchanges' => /(?:inherited|without_primary): (\d+)/ },
+                      needs: { 'the logs of the chaos checks' => 'test -d target/chaos/server-logs' }),
+      on_servers.call('integrations', 'LAB_SERIES=11.8 ci/setup servers; ci/test integrations',
+                      needs: { 'micromamba' => 'command -v micromamba' }),
+      on_servers.call('update', 'ci/test update', labs: 1),
+      on_servers.call('replay', 'ci/test replay', { 'replayed tests' => /: (\d+) of \d+ tests replayed/ }),
+      on_servers.call('packages', "#{compile.call(*packages)}; ci/test packages"),
+      Check.new(name: 'model', command: 'ci/test model 300', counts: model_counts, versions: rust),
+      # A release may change no pure code.
+      Check.new(name: 'mutants', command: 'ci/test mutants', versions: rust),
+      Check.new(name: 'fuzz', command: 'ci/test fuzz 2', counts: { 'executions' => / (\d+) executions/ },
+                versions: rust, needs: { 'cargo-fuzz' => 'command -v cargo-fuzz' }),
+      Check.new(name: 'tarball', command: 'ci/release target/mariadb-galera.tgz', needs: bosh,
+                versions: 'bosh --version | sed -n 1p')
+    ]
+  end
 end

@@ -142,8 +142,8 @@ RSpec.describe Release::Qualification do
   end
 
   it 'compiles every package, and runs 140 chaos schedules on the compiled servers' do
-    commands = Release::CHECKS.map(&:command).join("\n")
-    expect(Release::CHECKS.select { |check| check.row == 'compile' }.map { |check| check.command.split.last })
+    commands = Release.checks_of('HEAD').map(&:command).join("\n")
+    expect(Release.checks_of('HEAD').select { |check| check.row == 'compile' }.map { |check| check.command.split.last })
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
     expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(140)
     expect(commands.lines.grep(%r{ci/chaos })).to all(include('ci/setup servers'))

@@ -112,6 +112,8 @@ module Release
     def run(vcap, compiled)
       environment = { 'PATH' => '/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin', 'LANG' => 'C',
                       'CCACHE_DIR' => '/var/vcap/ccache',
+                      # Otherwise ccache skips the files that use a precompiled header.
+                      'CCACHE_SLOPPINESS' => 'pch_defines,time_macros,include_file_ctime,include_file_mtime',
                       'BOSH_COMPILE_TARGET' => "/var/vcap/data/compile/#{package.name}",
                       'BOSH_INSTALL_TARGET' => "/var/vcap/packages/#{package.name}",
                       'BOSH_PACKAGE_NAME' => package.name, 'BOSH_PACKAGE_VERSION' => package.fingerprint }

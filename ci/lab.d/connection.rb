@@ -30,8 +30,7 @@ class Lab
       raise Lost, summarize(e)
     end
 
-    # Runs the statements and returns all their rows. Each is sent separately: in a multi-statement packet, MariaDB
-    # 10.11.19 acknowledges a COMMIT even if another member's transaction has aborted this one.
+    # Sends the statements one by one, and returns all their rows.
     def query(*statements)
       statements.flat_map { |statement| @client.query(statement).to_a }
     rescue Mysql2::Error => e
@@ -42,6 +41,14 @@ class Lab
     def wait_for_disconnect(limit) = socket.wait_readable(limit)
 
     def close = @client.close
+
+    # Sends several statements as one query, and returns whether all succeeded. The client is a process, because mysql2
+    # stops all threads while it waits for a further result.
+    def self.send_together(lab, address, text, user:, password:, timeout:)
+      client = %W[mariadb --no-defaults --host=#{address} --user=#{user} --password=#{password} --ssl --delimiter=//]
+      Open3.capture2e('ip', 'netns', 'exec', lab.client_namespace, 'timeout', timeout.to_s, *client, '-e', text)
+        .last.success?
+    end
 
     # Runs the block in the network namespace at `path`. Sockets that it opens stay in that namespace.
     def self.in_namespace(path)

@@ -34,6 +34,15 @@ class Lab
       powered_off(member) { nil }
     end
 
+    # Opening the file blocks, as on a disk that hangs. A process that has it open already is not affected.
+    def hung_file(member, path)
+      shell(member, "mkfifo -m 666 #{RUN_DIR}/hung; mount --bind #{RUN_DIR}/hung #{path}")
+      yield
+    ensure
+      # Opening the other end releases the readers.
+      shell(member, "umount --lazy #{path}; : <>#{RUN_DIR}/hung; rm #{RUN_DIR}/hung")
+    end
+
     def no_inodes(member)
       count = "$(df --output=iavail #{STORE} | tail -1)"
       # The server takes and frees inodes meanwhile, so `touch` may fail before the last one.

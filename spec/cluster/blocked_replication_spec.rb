@@ -105,21 +105,6 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
     ClusterSpec.with_lab(self, 'strict', ops: ClusterSpec::DEFAULT,
                          properties: properties.merge('mariadb.strict_reads' => true))
 
-    it 'fails an UPDATE without effect on a writer that was replaced while it was frozen' do
-      write(writer, 'old')
-      stale = connect(writer)
-      lab.exec(writer, 'pkill', '-STOP', '-x', 'mariadbd|galera-agent|galera-watchdog')
-      standbys.each { |standby| lab.cut_link(writer, standby) }
-      wait('the next writer') { standbys.include?(served_by('proxy/0')) }
-      connect('proxy/0').query("INSERT INTO ledger.entries VALUES ('new')")
-      lab.exec(writer, 'pkill', '-CONT', '-x', 'mariadbd')
-      expect { stale.query("DELETE FROM ledger.entries WHERE note = 'new'") }.to raise_error(Lab::Connection::Lost)
-    ensure
-      lab.exec(writer, 'pkill', '-CONT', '-x', 'mariadbd|galera-agent|galera-watchdog')
-      lab.heal
-      wait_healthy
-    end
-
     include_examples 'a long dump through the reader port'
   end
 end

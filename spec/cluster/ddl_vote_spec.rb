@@ -128,7 +128,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
     end
 
     %w[writer standby].each do |role|
-      it "removes the #{role} if its disk has no room for the table, and lets it rejoin once there is room" do
+      it "removes the #{role} if its disk has no room for the table, and lets it rejoin once there is room", :patched do
         member = role == 'writer' ? writer : standbys.first
         with_little_space(member) do |statement|
           with_writes { error_of(statement) }
@@ -142,17 +142,23 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
     end
 
     # Covers: T4, Q11
-    it 'keeps the data of a writer on which it succeeded while the standbys had no room' do
+    it 'keeps a writer on which it succeeded while the standbys had no room', :patched do
       with_little_space(*standbys) do |statement|
         expect(error_of(statement)).to be_nil
-        wait('status to name the error') do
-          status_text.match?(/vote over a DDL statement \(error 1114.*succeeded here but failed on the others/)
-        end
+        wait('status to name the error') { status_text.match?(/DDL statement failed here \(error 1114/) }
       end
-      wait('the next writer') { standbys.include?(served_by('proxy/0')) }
-      expect([wsrep(writer, 'local_state_comment'), quarantines(writer)]).to eq(['Inconsistent', []])
-      expect(ctl(writer, 'rejoin', '--abandon-data', limit: 300)).to be_ok
-      wait_healthy(limit: 200)
+      standbys.each { |member| wait_rejoined(member) }
+      expect(quarantines(writer)).to eq([])
+      expect(read_after_switchover("SHOW COLUMNS FROM ledger.large LIKE 'id'").dig(0, 1)).to start_with('bigint')
+      expect_identical_large_table
+    end
+
+    it 'recovers without an operator if no member has room for the table', :patched do
+      with_little_space(*lab.members) do |statement|
+        expect(error_of(statement)).to be_truthy
+        wait('the next write', 240) { !error_of("INSERT INTO ledger.entries VALUES ('#{SecureRandom.hex(6)}')") }
+        wait_healthy(limit: 240)
+      end
       expect_identical_large_table
     end
 

@@ -396,9 +396,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     expect_nothing_lost
   end
 
-  # Each NEXTVAL consumes a seqno without advancing the position that InnoDB stores, so on disk it looks like a lost
-  # commit.
-  it 'waits for the operator after a power loss that follows NEXTVAL calls, and names them as a possible cause' do
+  it 'recovers from a power loss that follows NEXTVAL calls, and repeats no value', :gate, :patched do
     write(0, 'before the sequence')
     drawn = rows(0, "CREATE SEQUENCE ledger.s INCREMENT BY 0 NOCACHE; #{'SELECT NEXTVAL(ledger.s);' * 20}")
       .flatten.last.to_i
@@ -407,8 +405,6 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_off(*lab.members)
     lab.power_on(*lab.members)
     start_all
-    lab.members.each { |i| wait_detail(i, /BootstrapUnsafe: .*only advanced a SEQUENCE/) }
-    expect(force_bootstrap(0, 'mysql/0').text).to include('Recovered')
     wait_healthy
     expect_nothing_lost
     lab.members.each { |i| expect(value(i, 'SELECT NEXTVAL(ledger.s)').to_i).to be > drawn }

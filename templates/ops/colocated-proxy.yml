@@ -1,6 +1,6 @@
 ---
 # Runs a proxy on every member's VM instead of on dedicated VMs. Port 3306 connects to the local member, and port 3316 to
-# the writer. We recommend strict_reads with it: see src/guide/explanation/transactions.md#stale-reads.
+# the writer.
 # Apply before no-tls.yml and ip-addresses.yml.
 - type: remove
   path: /instance_groups/name=proxy

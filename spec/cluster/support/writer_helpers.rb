@@ -44,4 +44,13 @@ module WriterHelpers
       name if others.empty? && members.all? { |member| is_ready.call(writer_status(member)) }
     end
   end
+
+  # Returns the rows that an application gets once another member is the writer.
+  def read_after_switchover(*statements)
+    wait_healthy
+    previous = current_writer
+    expect(ctl(previous, 'switchover', '--wait', '1s', limit: 200)).to be_ok
+    expect(current_writer).not_to eq(previous)
+    connect('proxy/0').query(*statements)
+  end
 end

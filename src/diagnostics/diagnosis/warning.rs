@@ -356,8 +356,7 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::PositionRegressed(member, regression) => write!(
                 f,
                 "{member} was at position {}, but its disk had only {} at the last start: it lost {} committed \
-                 transactions, unless they only advanced a sequence. Check innodb_flush_log_at_trx_commit, and that \
-                 the disk honors fsync",
+                 transactions. Check innodb_flush_log_at_trx_commit, and that the disk honors fsync",
                 regression.previous,
                 regression.current,
                 regression.previous.seqno().saturating_sub(regression.current.seqno())

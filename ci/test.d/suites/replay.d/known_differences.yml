@@ -26,6 +26,7 @@ child-locks-parent:
     other> UPDATE orders SET total = 0 WHERE id = 1
 
 savepoint-crash:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: crash, last_statement: '\Arollback\s+(work\s+)?to\s', detail: '\Awriter: got signal 11', schema: 'SEQUENCE=1|temporary'}
   cases:
@@ -84,6 +85,7 @@ unchecked-bulk-insert:
     INSERT IGNORE INTO imported VALUES (1), (2), (2), (3)
 
 sequence-falls-behind:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_rows, after_error: true, detail: '\A[^\n]*\nstandby: (-?\d+\|){7}-?\d+\nwriter: (-?\d+\|){7}-?\d+\z', schema: SEQUENCE=1}
   cases:

@@ -113,10 +113,9 @@ impl fmt::Display for BootstrapRefused {
                 let descriptions: Vec<String> = recorded.iter().map(|(name, at)| format!("{name} had {at}")).collect();
                 write!(
                     f,
-                    "BootstrapUnsafe: {}, but no disk has more than {highest_found}. Either commits were lost (check \
-                     the disks and innodb_flush_log_at_trx_commit), or the last writes only advanced a SEQUENCE, which \
-                     records no position on disk. An operator must decide whether to force a bootstrap without \
-                     those commits",
+                    "BootstrapUnsafe: {}, but no disk has more than {highest_found}. Commits were lost, so check \
+                     the disks and innodb_flush_log_at_trx_commit. An operator must decide whether to force a \
+                     bootstrap without those commits",
                     descriptions.join(", ")
                 )
             }

@@ -216,16 +216,21 @@ RSpec.describe 'job proxy', type: :rendering do
       cli() { socat - "$0/haproxy.sock" <<<"$1" >/dev/null; }
       page() { get --user proxy:x 127.0.0.1:8080 | grep -o 'Writer: [a-z/0-9]*'; }
       show() { echo "$(get 127.0.0.1:1936/writer), $(get 127.0.0.1:1936), $(page)"; }
+      routed='experimental-mode on; set var proc.routed_at_ms date(0,ms)'
+      cli "$routed"
       show
-      cli 'set weight mariadb/mysql-1 1'
+      cli "set weight mariadb/mysql-1 1; $routed"
       show
-      cli 'set weight mariadb/mysql-1 0; set server mariadb/hold state maint'
+      cli 'experimental-mode on; set var proc.routed_at_ms date(-3000,ms)'
+      show
+      cli "set weight mariadb/mysql-1 0; set server mariadb/hold state maint; $routed"
       show
       kill $haproxy; wait $haproxy
     SH
     output, = Open3.capture2('timeout', '60', 'unshare', '--net', 'bash', '-c', script, @directory)
     expect(output.lines(chomp: true))
-      .to eq(['none, ok, Writer: none', 'mysql/1, ok, Writer: mysql/1', 'none, no writer, Writer: none'])
+      .to eq(['none, ok, Writer: none', 'mysql/1, ok, Writer: mysql/1', 'mysql/1, no writer, Writer: mysql/1',
+              'none, no writer, Writer: none'])
   end
 
   it 'labels every metric with the deployment, the cluster and the proxy' do
@@ -235,11 +240,12 @@ RSpec.describe 'job proxy', type: :rendering do
     script = <<~SH
       ip link set lo up
       haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
-      curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --user proxy:x \\
-        http://127.0.0.1:8080/metrics
+      curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 127.0.0.1:1936 >/dev/null
+      socat - "$0/haproxy.sock" <<<'experimental-mode on; set var proc.routed_at_ms date(0,ms)' >/dev/null
+      curl --silent --max-time 5 --user proxy:x http://127.0.0.1:8080/metrics
       kill $haproxy; wait $haproxy
     SH
-    output, = Open3.capture2({ 'CONFIG' => path }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
+    output, = Open3.capture2({ 'CONFIG' => path }, *%w[timeout 60 unshare --net bash -c], script, @directory)
     samples = output.gsub('deployment="orders",cluster="100% \"a\"",member="proxy/0"', 'ID').lines
       .grep_v(/^# (HELP|TYPE) /)
     expect(samples).to include("mariadb_galera_proxy_connections{ID} 0\n",

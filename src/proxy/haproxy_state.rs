@@ -12,6 +12,8 @@ const CLIENT_FRONTENDS: [&str; 3] = ["mariadb", "inactive", "readers"];
 /// Connections beyond the limit that a frontend accepts in order to reject them. Must match `haproxy.cfg`.
 const REJECTION_SLOTS: u32 = 16;
 const WRITER_BACKEND: &str = "mariadb";
+/// Tells HAProxy that its weights are current. `haproxy.cfg` accepts new clients only for a moment after that.
+pub const CONFIRM_ROUTING: &str = "experimental-mode on; set var proc.routed_at_ms date(0,ms)";
 const HOLD_SERVER: &str = "hold";
 
 /// HAProxy's servers at one point in time.

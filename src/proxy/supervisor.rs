@@ -18,17 +18,22 @@ use protocol::types::writer::WriterStatus;
 use super::agent_watch::watch_agent;
 use super::config::ProxyConfig;
 use super::haproxy::ADMIN_SOCKET_TIMEOUT;
+use super::haproxy_state::CONFIRM_ROUTING;
 use super::routing::{AgentReport, MemberLink, ReportedTerm, WriterRoute, choose_route, should_hold_clients};
 use super::{haproxy, lifecycle};
 
 /// Maximum interval between polls of HAProxy. A reloaded HAProxy holds its clients until the next poll.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Interval of [`CONFIRM_ROUTING`]. `haproxy.cfg` trusts that for 200 ms, which is less than any handover takes.
+const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(85);
 /// Time that HAProxy gets to exit after each signal. Short, because SIGTERM does not wait for clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after which the main loop counts as hung.
 const HANG_TIMEOUT: Duration = Duration::from_secs(12);
-// A round makes three requests to HAProxy, or sends it two signals.
-protocol::assert_shorter!(ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT < HANG_TIMEOUT);
+// A round makes four requests to HAProxy, or sends it two signals.
+protocol::assert_shorter!(
+    ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT + ADMIN_SOCKET_TIMEOUT < HANG_TIMEOUT
+);
 protocol::assert_shorter!(POLL_INTERVAL + STOP_TIMEOUT + STOP_TIMEOUT < HANG_TIMEOUT);
 /// Number of successive polls that must time out before HAProxy counts as hung, which takes about 25 seconds. Polls are
 /// counted instead of time, so a pause of the VM does not count.
@@ -61,7 +66,12 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
     let mut monitor = HaproxyMonitor::start(config, &events)?;
     loop {
         watchdog::heartbeat("routing", HANG_TIMEOUT);
-        for event in inbox.recv_timeout(POLL_INTERVAL).into_iter().chain(inbox.try_iter()) {
+        let first = inbox.recv_timeout(CONFIRMATION_INTERVAL).ok();
+        if first.is_none() && monitor.polled_at.elapsed() < POLL_INTERVAL {
+            monitor.confirm_routing();
+            continue;
+        }
+        for event in first.into_iter().chain(inbox.try_iter()) {
             match event {
                 ProxyEvent::Terminate => return stop_haproxy(master),
                 ProxyEvent::Report(position, report) => {
@@ -127,6 +137,7 @@ struct HaproxyMonitor<'a> {
     accepts_clients: bool,
     saturated_frontends: Vec<String>,
     saturation_checked_at: Instant,
+    polled_at: Instant,
     has_failed: bool,
     unanswered_polls: u32,
 }
@@ -149,6 +160,7 @@ impl<'a> HaproxyMonitor<'a> {
             accepts_clients: true,
             saturated_frontends: Vec::new(),
             saturation_checked_at: Instant::now(),
+            polled_at: Instant::now(),
             has_failed: false,
             unanswered_polls: 0,
         })
@@ -156,14 +168,28 @@ impl<'a> HaproxyMonitor<'a> {
 
     fn poll(&mut self) {
         let result = self.update_routing();
+        self.record_result(&result);
+        let is_unanswered = result.as_ref().is_err_and(haproxy::is_timeout);
+        self.unanswered_polls = if is_unanswered { self.unanswered_polls.saturating_add(1) } else { 0 };
+        self.polled_at = Instant::now();
+        self.confirm_routing();
+        self.log_saturation_changes();
+    }
+
+    fn record_result(&mut self, result: &Result<()>) {
         // The admin socket is briefly unavailable during a start or reload. The next poll repeats any change.
-        if let (Err(e), false) = (&result, self.has_failed) {
+        if let (Err(e), false) = (result, self.has_failed) {
             log::warn("proxy.poll_failed", &[("reason", &format!("{e:#}"))]);
         }
         self.has_failed = result.is_err();
-        let is_unanswered = result.as_ref().is_err_and(haproxy::is_timeout);
-        self.unanswered_polls = if is_unanswered { self.unanswered_polls.saturating_add(1) } else { 0 };
-        self.log_saturation_changes();
+    }
+
+    /// Lets HAProxy accept new clients, if its weights are current. Those of an adopted HAProxy can be old.
+    fn confirm_routing(&mut self) {
+        if !self.has_failed && self.members.iter().any(|member| member.report != AgentReport::Pending) {
+            let result = haproxy::apply_commands(self.config, &[CONFIRM_ROUTING.into()]);
+            self.record_result(&result);
+        }
     }
 
     fn update_routing(&mut self) -> Result<()> {

@@ -101,7 +101,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: No proxy of cluster {{ $labels.deployment }}/{{ $labels.cluster }} is available
-      description: The database is up, but every proxy is down, is not scraped or does not reach the writer.
+      description: The database is up, but every proxy is down or hung, is not scraped or does not reach the writer.
       runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/clients-cannot-connect.md#a-proxy-is-down"
 
   - alert: GaleraClusterMetricsMissing
@@ -229,7 +229,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }} is down"
-      description: The proxy is down, is not scraped or does not reach the writer. Another proxy is available.
+      description: The proxy is down or hung, is not scraped or does not reach the writer. Another proxy is available.
       runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/clients-cannot-connect.md#a-proxy-is-down"
 
   - alert: GaleraMemberMetricsMissing

@@ -3,6 +3,7 @@
 require_relative 'triggered_fault'
 require_relative 'disk'
 require_relative 'stale_node'
+require_relative '../lab.d/resource_faults'
 require_relative '../lab.d/stalls'
 
 module Chaos
@@ -140,6 +141,24 @@ module Chaos
         end
       else stalls.public_send(item.how, target, &block)
       end
+    end
+
+    # The members switch their binary logs every few commits meanwhile.
+    def during_shortage(item, &block)
+      faults, members = Lab::ResourceFaults.new(@lab), item.on.map { |index| member_name(index) }
+      on_each = lambda do |name, *arguments|
+        members.reduce(block) { |inner, member| -> { faults.public_send(name, member, *arguments, &inner) } }.call
+      end
+      members.each { |member| @lab.sql(member, 'SET GLOBAL max_binlog_size = 4096') }
+      case item.how
+      when 'disk' then during_disk_full(item, &block)
+      when 'inodes' then on_each.call(:no_inodes)
+      when 'tmp' then faults.full_tmp_dir(members, &block)
+      when 'descriptors' then on_each.call(:no_file_descriptors, 'mariadbd')
+      when 'memory' then on_each.call(:no_memory)
+      end
+    ensure
+      members.each { |member| @lab.sql(member, 'SET GLOBAL max_binlog_size = 10 << 20') }
     end
 
     # Limits mariadbd's address space to its current size plus `how` KiB, so that allocations fail.

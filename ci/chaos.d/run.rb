@@ -10,6 +10,7 @@ require_relative 'schedule'
 require_relative 'workload'
 require_relative 'faults'
 require_relative 'switchovers'
+require_relative 'ticket_load'
 require_relative 'transactions'
 require_relative 'writer_faults'
 require_relative 'missed_vote'
@@ -42,12 +43,14 @@ module Chaos
 
     def failed? = @failures.any?
 
-    def call(backups: false, transactions: false, votes: false, appliers: false)
+    def call(backups: false, transactions: false, votes: false, appliers: false, shortages: false)
       await_health('the initial cluster to be healthy', 90)
       Workload.prepare(@lab)
       @workload.start
       # Most votes end in an SST or two, after which a member takes minutes to catch up with busy clients.
-      @transactions = Transactions.new(@lab, pause: votes || appliers ? 0.4 : 0.02).tap(&:start) if transactions
+      is_calm = votes || appliers || shortages
+      @transactions = Transactions.new(@lab, pause: is_calm ? 0.4 : 0.02).tap(&:start) if transactions
+      @ticket_load = TicketLoad.new(@lab).tap(&:start) if shortages
       @binlog_check, @applier_load = BinlogCheck.new(@lab), ApplierLoad.new(@lab).tap(&:start) if appliers
       sleep 1
       perform_operation if @operation
@@ -66,13 +69,14 @@ module Chaos
       check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
       @workload.stop
       @transactions&.stop
-      @applier_load&.stop
-      may_be_read_only = @schedule.items.any? { |item| item.how == 'full_disk' }
+      [@applier_load, @ticket_load].compact.each(&:stop)
+      may_be_read_only = @schedule.items.any? { |item| %w[full_disk disk].include?(item.how) }
       @failures.concat(@transactions.failures(may_be_read_only: may_be_read_only)) if transactions && @seconds
       accept_forced_bootstraps
       @failures.concat(@invariants.check(@accepted_losses).failures) if @seconds
       @failures.concat(@operator.refusals, @positions.failures)
       @failures.concat(@applier_load.failures(@server_logs)) if appliers
+      @failures.concat(@ticket_load.failures) if shortages && @seconds
       @failures.concat(@binlog_check.failures) if appliers && @failures.empty?
       @failures.concat(@backup_check.failures) if backups && @failures.empty?
       self
@@ -82,7 +86,7 @@ module Chaos
     ensure
       @workload.stop
       @transactions&.stop
-      @applier_load&.stop
+      [@applier_load, @ticket_load].compact.each(&:stop)
       @positions&.stop
       # Do not record an interrupted run as a pass.
       record_result if failed? || !$!
@@ -308,7 +312,7 @@ module Chaos
         facts << "#{@transactions.count} transactions and #{@transactions.writer_changes} changes of writer"
       end
       facts << "a missed vote, with #{@missed_vote.outcome}" if @missed_vote&.outcome
-      facts.push(@backup_check, @applier_load, @binlog_check)
+      facts.push(@backup_check, @applier_load, @ticket_load, @binlog_check)
       "seed #{@seed}: ok, #{facts.compact.map(&:to_s).join(', ')} (#{(Time.now - @started_at).round} s total)"
     end
 

@@ -18,6 +18,7 @@ module Chaos
                      'proxy-link' => [6, %w[peer one one-and-peer cross both], 3..24] }.freeze
 
     STALL_KINDS = %w[table_lock global_read_lock import_deadlock crash_rollback full_disk hung_disk small_mtu].freeze
+    SHORTAGES = %w[disk inodes tmp descriptors memory].freeze
     STALLS = { 'stall' => [1, STALL_KINDS, 25..35] }.freeze
 
     # The schedules of `--stalls`: a member blocks the others, and another fault strikes at about the time when it
@@ -54,6 +55,15 @@ module Chaos
       end)
     end
 
+    # The schedules of `--shortages`: a shortage on the writer or on both standbys, and then a change of the writer. Any
+    # ten consecutive seeds have each combination.
+    def self.draw_shortage(seed)
+      random = Random.new(seed)
+      kind, targets = SHORTAGES.product([%w[writer], ['standby', 'other standby']]).rotate(seed).first
+      shortage = Schedule::Item.new(at: 2, fault: 'shortage', on: targets, how: kind, for: random.rand(3..12))
+      Schedule.new([shortage, item(random, MOVES.slice('move', 'kill'), shortage.ends + random.rand(-2..8), 'writer')])
+    end
+
     def self.draw(seed)
       random = Random.new(seed)
       moves = Array.new(5) { |n| item(random, MOVES, 1 + 8 * n + random.rand(3), 'writer') }
@@ -80,10 +90,11 @@ module Chaos
                          for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
     end
 
-    # Replaces the target `writer`, `standby` or `last standby` with the index that such a member has now.
+    # Replaces the target `writer`, or a kind of `standby`, with the index that such a member has now.
     def self.aim(item, lab, writer)
       index = lab.members.index(writer) || 0
       targets = { 'writer' => index, 'standby' => (index + 1) % lab.members.size,
+                  'other standby' => (index + 2) % lab.members.size,
                   'last standby' => (lab.members.each_index.to_a - [index]).last }
       item.dup.tap { |aimed| aimed.on = item.on.map { |target| targets.fetch(target, target) }.uniq }
     end

@@ -27,7 +27,7 @@ module Release
   # Fixed seeds make the row repeatable, and these draw every kind of fault. Use ci/chaos to try new ones.
   CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 6..20, 'stale-node' => 1..15,
                   'votes' => 1..30, 'switchovers' => 50_000..50_009, 'backups' => 41_000..41_009,
-                  'appliers' => 1..10 }.freeze
+                  'appliers' => 1..10, 'shortages' => 1..40 }.freeze
   chaos_parts = CHAOS_SEEDS.flat_map { |kind, seeds| seeds.each_slice(5).map { |part| [kind, part] } }
   chaos = chaos_parts.each_with_index.map do |(kind, seeds), index|
     command = "ci/chaos #{seeds.size} --seed #{seeds.first} --lab chaos#{index} --within 180"

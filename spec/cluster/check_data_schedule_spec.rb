@@ -42,9 +42,6 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
 
   it 'keeps a difference in rows when its table is renamed, and forgets it at once when the table is dropped' do
     rows(0, 'CREATE TABLE shop.drafts (id INT PRIMARY KEY)')
-    # The agent recognizes a rename by comparing two of its scans.
-    altered = state_path(0, 'altered-tables')
-    wait('the agent to scan the table') { File.exist?(altered) && File.read(altered).include?('drafts') }
     rows(1, 'SET wsrep_sync_wait = 1; SELECT 1 FROM shop.drafts; ' \
             'SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO shop.drafts VALUES (1)')
     checks = -> { agent_log(0).scan('data_check.finished').size }

@@ -76,8 +76,7 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
     expect(ctl(0, 'check-data', '--table', 'odd.text').out)
       .to include('DIFFERENT  odd.text: 1 row differs', "(a, b) = ('a450', 450)")
     rows(0, 'DROP DATABASE odd')
-    check('--database', 'odd')
-    expect(stored(1).grep(/odd/)).to eq([])
+    wait('the differences to end with their tables') { stored(1).grep(/odd/).empty? }
   end
 
   it "never runs a database user's function by opening a view" do

@@ -2,61 +2,64 @@
 
 require_relative 'support/backup_helpers'
 require_relative 'support/client_load'
+require_relative 'support/writer_helpers'
 
-RSpec.describe 'a member whose data differs', type: :cluster do
+RSpec.describe 'a member whose data differs', :gate, type: :cluster do
   include BackupHelpers
-  ops = ClusterSpec::MINIMAL_WITH_PROXY + Lab::OpsFiles.named('backup', 'backup-local')
+  include WriterHelpers
   unscheduled = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s' }
-  ClusterSpec.with_lab(self, 'differs', rebuild_on_failure: false, ops: ops,
+  ClusterSpec.with_lab(self, 'differs', rebuild_on_failure: false, ops: Lab::OpsFiles.default('backup', 'backup-local'),
                        properties: ClusterSpec::CLIENT_PROPERTIES.merge(unscheduled))
 
   def health(instance) = http(instance, '/', auth: false)
-  def has_local_table?(instance) = rows(instance, "SHOW TABLES FROM ledger LIKE 'local_only'").any?
+  def price = connect('proxy/0').query('SELECT price FROM ledger.items').dig(0, 0)
+  def differing_objects(member) = observation(member).dig('consistency', 'differences').to_a.map { |it| it['object'] }
 
-  def writer
-    connection = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 20,
-                                     connect_timeout: 20)
-    connection.query("SELECT #{Lab::MEMBER_NAME}").dig(0, 0)
-  rescue Lab::Connection::Lost
-    nil
-  ensure
-    connection&.close
+  it 'keeps its difference when the table is renamed and altered' do
+    current_writer
+    expect_success(ctl(0, 'switchover', 'mysql/0', limit: 120))
+    rows(0, 'CREATE TABLE ledger.drafts (id INT PRIMARY KEY, price INT) SELECT 1 id, 10 price')
+    rows(1, 'SET wsrep_sync_wait = 1; SELECT * FROM ledger.drafts; ' \
+            'SET wsrep_on = OFF, sql_log_bin = OFF; UPDATE ledger.drafts SET price = 99')
+    expect(ctl(0, 'check-data', '--table', 'ledger.drafts', limit: 60).status).to eq(4)
+    rows(0, 'ALTER TABLE ledger.drafts ADD note TEXT, RENAME ledger.items')
+    wait('the difference to follow') do
+      known = lab.members.map { |member| differing_objects(member) }
+      expect(known).not_to include([])
+      known.all?(['table ledger.items'])
+    end
   end
 
-  it 'is the backup source, donor or writer only if no better member is available' do
-    wait('the proxy to choose a writer') { writer }
-    expect_success(ctl(0, 'switchover', 'mysql/0', limit: 120))
-    rows(1, 'SET wsrep_on = OFF; CREATE TABLE ledger.local_only (id INT PRIMARY KEY)')
-    wait('mysql/1 to fail its health check', 120) { health(1) == [503, 'diverged'] }
-    # An agent that first finds the difference after mysql/2 has stopped sees no majority.
-    wait('every agent to record the majority') do
-      lab.members.all? do |i|
-        observation(i).dig('consistency', 'differences', 0, 'groups') == [%w[mysql/0 mysql/2], %w[mysql/1]]
-      end
-    end
+  it 'is passed over by a switchover, and by a failover' do
+    wait('mysql/1 to fail its health check') { health(1) == [503, 'diverged'] }
+    expect(ctl(0, 'switchover', 'mysql/1')).to have_attributes(ok?: false, text: include('--accept-differences'))
     expect(ctl(0, 'switchover', limit: 120).text).to include('The writer is mysql/2')
-    expect_success(ctl(0, 'switchover', 'mysql/0', limit: 120))
-
-    rows(0, "SET GLOBAL wsrep_reject_queries = 'ALL'")
-    wait('the failover to skip mysql/1') { writer == 'mysql/2' }
     rows(2, "SET GLOBAL wsrep_reject_queries = 'ALL'")
-    wait('mysql/1 to serve as the last member') { writer == 'mysql/1' }
-    [0, 2].each { |i| rows(i, "SET GLOBAL wsrep_reject_queries = 'NONE'") }
-    wait('the other members to serve again') { [0, 2].all? { |i| health(i).first == 200 } }
-    expect(writer).to eq('mysql/1')
-    wait('mysql/1 to be the writer') { observation(1).dig('writer', 'phase') == 'open' }
-    expect_success(ctl(0, 'switchover', 'mysql/0', limit: 120))
+    wait('the failover') { served_by('proxy/0') == 'mysql/0' }
+    rows(2, "SET GLOBAL wsrep_reject_queries = 'NONE'")
+    expect(price).to eq('10')
+  end
 
-    # Without the difference, mysql/1 would now be the backup source, because mysql/0 is the writer.
-    lab.monit(2, 'stop', 'mariadb')
-    wait('mysql/2 to stop') { !lab.mariadbd(2) && !supervisor(2) }
-    expect(expect_success(lab.run_errand('backup', instance: 'mysql/1').values.first).text)
-      .to include('mysql/0 is assigned', 'Warning: the data of mysql/1 differs')
+  it 'takes a backup only if an operator confirms it' do
+    expect(backup(1, 'take')).to have_attributes(ok?: false, text: include('--accept-differences'))
+    expect(lab.run_errand('backup', instance: 'mysql/1').values.first.text).not_to include('Taken')
+    expect(backup(1, 'take', '--accept-differences').text).to include('Taken')
+  end
 
-    remove_data_files(2, 'grastate.dat')
-    start_all([2])
-    wait_healthy
+  it 'becomes the writer or a donor only if an operator confirms it, even as the last member' do
+    lab.stop(2)
+    lab.stop(0)
+    lab.exec(2, 'rm', '-rf', data_path(2))
+    lab.start(2, await: false)
+    wait_detail(2, %r{needs an SST, but the data of mysql/1 is known to differ})
+    wait('the status to explain') { ctl(1, 'status').text.match?(/no writer.*known to differ.*--accept-differences/) }
+    expect(served_by('proxy/0')).to be_nil
+
+    expect_success(ctl(1, 'switchover', 'mysql/1', '--accept-differences', limit: 120))
+    expect(price).to eq('99')
+    lab.start(0)
+    wait_healthy(limit: 200)
     expect(log(2).lines.grep(/donor\.chosen/).last).to match(%r{from="?mysql/0"?$})
-    expect(has_local_table?(2)).to be(false)
+    expect(read_after_switchover('SELECT price FROM ledger.items')).to eq([%w[10]])
   end
 end

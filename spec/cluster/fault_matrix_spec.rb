@@ -123,13 +123,9 @@ RSpec.describe 'the fault matrix', type: :cluster do
         end
         # The default step of 64 MiB can exceed what is left of this small disk, which only fails the statement.
         rows(writer, 'SET GLOBAL innodb_autoextend_increment = 8')
-        insert = "INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8"
-        # The status judges by the agent's last measurement, and this small disk can fill before the next one.
-        12.times { report.query(insert) }
-        wait('the agent to see the temporary table') do
-          monitoring(writer).dig('host', 'disk_usage', 'temporary_table_bytes').to_i >= 40 << 20
+        until disk_full?(writer)
+          report.query("INSERT INTO ledger.report (v) SELECT REPEAT('x', 500000) FROM ledger.seq_1_to_8") && sleep(0.3)
         end
-        report.query(insert) && sleep(0.3) until disk_full?(writer)
         report.close
         checks.call
         wait('the member to restart and return', 180) { ctl(observer, 'status').ok? }
@@ -236,11 +232,6 @@ RSpec.describe 'the fault matrix', type: :cluster do
     cell 'the server of the writer has no file descriptors', outcome: :failover, cause: /logins have been hanging/,
                                                              step: /mariadb.err.log/,
          shows: /Too many open files/ do |checks|
-      # An applier that cannot open a table gets its member removed as inconsistent, which needs an operator. The
-      # clients have only just started, and may not have used each table yet.
-      %w[chaos.lists chaos.mutex chaos.numbers chaos.orders ledger.entries ledger.shared].each do |table|
-        rows(writer, "SELECT 1 FROM #{table} LIMIT 1")
-      end
       faults.no_file_descriptors(writer, 'mariadbd', &checks)
     end
 

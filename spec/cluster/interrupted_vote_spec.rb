@@ -164,25 +164,26 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       expect_identical_orders
     end
 
-    it 'keeps the role on the only member with its columns, and trusts that member after a failover' do
+    it 'keeps the role on the only member with its columns, also while that member is down' do
       miss_vote(nodes.combination(2).to_a, isolated: lab.members)
       expect([error_of(insert), current_writer]).to eq([nil, writer])
       expect_refused_handover(writer)
       expect(stored_order).to eq([%w[999 2]])
 
       lab.power_off(writer)
-      wait('the next writer') { standbys.include?(served_by('proxy/0')) }
+      wait('status to explain') { status_text(standbys.first).match?(/no writer.*known to differ/) }
       lab.power_on(writer)
-      wait("#{writer} to rejoin", 200) { synced?(writer) && ctl(standbys.first, 'switchover').ok? }
+      wait("#{writer} to serve again", 200) { served_by('proxy/0') }
       expect([served_by('proxy/0'), stored_order]).to eq([writer, [%w[999 2]]])
       expect(lab.members.flat_map { |member| references(member) }.uniq).to eq([writer])
       repair_all(from: writer)
     end
 
-    it 'moves the role from a writer that no proxy reaches, although the others differ from it' do
+    it 'moves the role from a writer that no proxy reaches to one that differs, if an operator confirms it' do
       rows(writer, 'CREATE SQL SECURITY INVOKER VIEW ledger.one AS SELECT 1; ALTER VIEW ledger.one AS SELECT 2')
       wait('every agent to know') { lab.members.all? { |member| references(member) == [writer] } }
       proxies.each { |proxy| lab.cut_link(proxy, writer) }
+      expect(ctl(writer, 'switchover', standbys.first, '--accept-differences', limit: 60)).to be_ok
       wait('a write through a proxy', 60) { standbys.include?(served_by('proxy/0')) && !error_of(insert) }
       expect(stored_order).to eq([%w[999 2]])
     ensure
@@ -191,14 +192,15 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       wait_no_differences
     end
 
-    it 'passes over an old writer that was cut off, unless a switchover names it' do
+    it 'passes over an old writer that was cut off, unless an operator confirms it' do
       miss_vote(links_of(writer), isolated: [writer])
       successor = current_writer
       expect([error_of(insert), references(writer)]).to eq([nil, [successor]])
       lab.restart(successor)
       expect([served_by('proxy/0'), stored_order]).to eq([(standbys - [successor]).first, [%w[999 2]]])
 
-      expect(ctl(successor, 'switchover', writer, limit: 60)).to be_ok.and have_attributes(text: /Warning: table/)
+      expect(ctl(successor, 'switchover', writer).text).to match(/Refused: table.*--accept-differences/)
+      expect(ctl(successor, 'switchover', writer, '--accept-differences', limit: 60)).to be_ok
       expect(served_by('proxy/0')).to eq(writer)
       repair(writer, from: successor)
       expect(stored_order).to eq([%w[999 2]])
@@ -218,7 +220,7 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
       expect(stored_order).to eq([%w[999 2]])
 
       [writer, *standbys].each { |member| lab.stop(member) }
-      expect(log(writer, 'mariadb/drain.log')).to match(/Warning: table ledger\.orders/)
+      expect(log(writer, 'mariadb/drain.log')).to match(/Could not hand over .*table ledger\.orders/)
       lab.start
       wait('the members') { lab.members.all? { |member| synced?(member) } }
       repair_all(from: writer)

@@ -38,15 +38,6 @@ RSpec.describe 'the single writer', type: :cluster do
     lab.exec(proxy, 'curl', '--silent', '--max-time', '5', '-w', ' %{http_code}', 'http://127.0.0.1:1936/').out
   end
 
-  # Returns the rows that an application gets once another member is the writer.
-  def read_after_switchover(query)
-    wait_healthy
-    previous = current_writer
-    expect(ctl(previous, 'switchover', '--wait', '1s', limit: 200)).to be_ok
-    expect(current_writer).not_to eq(previous)
-    connect('proxy/0').query(query)
-  end
-
   it 'replicates nothing of a statement that failed in a committed transaction', :gate do
     session = connect('proxy/0')
     session.query('CREATE TABLE ledger.users (id INT PRIMARY KEY, name TEXT)',
@@ -154,6 +145,25 @@ RSpec.describe 'the single writer', type: :cluster do
     copy&.join
   end
 
+  # The agent looks for a mark of Galera in grastate.dat, which a FIFO cannot deliver.
+  it 'ends such a statement although a read from the disk of the writer hangs', :gate do
+    session, file = connect('proxy/0'), data_path(writer, 'grastate.dat')
+    statement = 'CREATE TABLE ledger.copy (id INT PRIMARY KEY) SELECT seq + SLEEP(1) AS id FROM ledger.seq_1_to_900'
+    copy = Thread.new { session.query(statement) rescue Lab::Connection::Lost }
+    wait('the copy to run') { rows(writer, 'SHOW PROCESSLIST').any? { |row| row[6] == 'User sleep' && row[5] != '0' } }
+    Lab::ResourceFaults.new(lab).hung_file(writer, file) do
+      request = { draining: true, operation_id: SecureRandom.uuid, grace_ms: 0 }
+      wait('the next writer', 30) do
+        http(writer, '/v1/drain-clients', method: 'POST', body: request)
+        standbys.include?(served_by('proxy/0'))
+      end
+    end
+    expect(connect('proxy/0').query("SHOW TABLES FROM ledger LIKE 'copy'")).to eq([])
+  ensure
+    lab.sql(writer, "KILL USER 'client'")
+    copy&.join
+  end
+
   it 'disconnects no client while a switchover waits for an import, and keeps serving when it gives up', :gate do
     session, import = connect('proxy/0'), Lab::PersistentClient.new(lab.vm(writer), Lab::SOCKET_CLIENT)
     import.query_once('LOCK TABLES ledger.accounts WRITE')
@@ -194,6 +204,29 @@ RSpec.describe 'the single writer', type: :cluster do
   ensure
     client&.stop
     ctl(writer, 'read-only', 'off')
+  end
+
+  it 'begins read-only mode while a reader locks the writer record', :gate do
+    rows(writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")
+    connect(writer).query('BEGIN', 'SELECT * FROM mariadb_galera.writer LOCK IN SHARE MODE')
+    expect(ctl(writer, 'read-only', 'on', limit: 200)).to be_ok
+    expect { connect('proxy/1').query(insert) }.to raise_error(Lab::Connection::Lost, 'ERROR 1290')
+  ensure
+    lab.sql(writer, "KILL USER 'client'")
+    ctl(writer, 'read-only', 'off')
+  end
+
+  # Covers: H17
+  it 'sends no client to a standby while galera-proxy hangs', :gate do
+    Lab::ResourceFaults.new(lab).hung_process('proxy/0', 'galera-proxy') do
+      expect(ctl(writer, 'switchover', standbys.first, limit: 200)).to be_ok
+      # The watchdog may have had galera-proxy restarted by now.
+      expect([served_by('proxy/0'), served_by('proxy/1')]).to match([be_nil.or(eq(standbys.first)), standbys.first])
+    end
+    current_writer
+    Lab::ResourceFaults.new(lab).hung_process('proxy/0', 'galera-proxy') do
+      wait('the health check to fail') { health('proxy/0').end_with?('503') }
+    end
   end
 
   it 'closes the connections of busy clients in a switchover, instead of rejecting their statements' do

@@ -53,6 +53,24 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect(lab.members.map { |i| rows(i, definition) }).to all(eq(original))
   end
 
+  it 'ends no session to move the events, although a reader locks the writer record' do
+    holder = value(0, 'SELECT member FROM mariadb_galera.writer')
+    rows(0, "CREATE OR REPLACE USER reader IDENTIFIED BY 'secret'; GRANT SELECT ON *.* TO reader")
+    readers = (lab.members - [holder]).map do |member|
+      rows(member, 'SET wsrep_sync_wait = 1; SELECT 1')
+      session = Lab::Connection.new(lab, lab.address(member), user: 'reader', password: 'secret', timeout: 30)
+      session.tap { |it| it.query('BEGIN', 'SELECT * FROM mariadb_galera.writer LOCK IN SHARE MODE') }
+    end
+    logs = (lab.members - [holder]).map { |member| Lab::LogTail.new(lab.vm(member), Lab::LogTail::AGENT) }
+    lab.stop(holder)
+    wait('a claim to fail') { logs.any? { |it| it.read.include?('could not claim the role') } }
+    expect(readers.map { |session| session.query('SELECT 1', 'COMMIT') }).to all(eq([%w[1]]))
+    lab.start(holder)
+    expect_single_runs
+  ensure
+    readers&.each(&:close)
+  end
+
   it 'does not run an event twice after an SST from the member that runs it' do
     runner = enabled_on('tick').first
     desynced, joiner = lab.members - [runner]

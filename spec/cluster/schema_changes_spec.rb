@@ -140,6 +140,7 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     wait('status to report the difference') { status_text.include?('MembersDiffer') }
 
     rows(0, 'DROP DATABASE shop')
+    wait_no_differences
     create_shop
     check_data
     expect_identical_members

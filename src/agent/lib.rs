@@ -9,6 +9,7 @@
 //! | [`observer`], `observation_loop`, `snapshot` | Observing the local member |
 //! | `cluster_poller`, `serving_peer_monitors` | Threads that poll the other members |
 //! | `writer`, `causal_read` | Claiming and handing over the writer role, and the check that a member has caught up |
+//! | `commit_proof` | Stopping a server that commits without replicating |
 //! | `maintenance` | Maintenance mode records |
 //! | `stall` | Taking the member out of the cluster while it blocks the others |
 //! | `scheduled_events` | Enabling the scheduled events on the writer |
@@ -16,6 +17,7 @@
 
 mod causal_read;
 mod cluster_poller;
+mod commit_proof;
 pub mod config;
 mod failure_log;
 pub mod http;
@@ -33,3 +35,5 @@ mod stall;
 mod startup;
 mod state;
 mod writer;
+
+pub use writer::server_gate::store_read_only_mode;

@@ -104,6 +104,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(errand_election::ANNOUNCEMENT_ROUTE, get(handle_check_data_errand))
         .route(definitions::ROUTE, post(definition_digests::handle_definitions))
         .route(routes::WRITER_CLOSING, post(writer::handle_closing))
+        .route(routes::WRITER_CONFIRMATION, post(writer::handle_confirmation))
         .route(routes::DRAIN_CLIENTS, post(writer::handle_drain_clients))
         .route(routes::MAINTENANCE, get(maintenance::handle_get_maintenance).post(maintenance::handle_set_maintenance))
         .route(routes::MAINTENANCE_OVERRIDE, post(maintenance::handle_maintenance_override))

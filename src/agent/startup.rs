@@ -22,7 +22,7 @@ use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
 use crate::state::AgentState;
 use crate::state::stall_status::StallStatus;
 use crate::state::writer_handle::WriterHandle;
-use crate::{cluster_poller, scheduled_events, stall, writer};
+use crate::{cluster_poller, commit_proof, scheduled_events, stall, writer};
 
 pub(crate) fn start_threads(
     config: &AgentConfig,
@@ -82,6 +82,7 @@ pub(crate) fn start_threads(
         cluster_poll,
     });
     writer::spawn(&agent, writer_channels)?;
+    commit_proof::spawn(&agent)?;
     stall::spawn(&agent, disk_probe, publish_stall)?;
     Ok(agent)
 }

@@ -39,6 +39,9 @@ pub enum BackupCommand {
         /// Make this cluster the owner of a repository that belongs to another cluster name, for example after a rename
         #[arg(long)]
         claim_repository: bool,
+        /// Confirm that this member has the correct data, although it differs from other members
+        #[arg(long)]
+        accept_differences: bool,
     },
     /// List the backups, newest first
     #[command(after_help = examples(&[

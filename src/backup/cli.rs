@@ -155,7 +155,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         None => take::run_backup_errand(&context),
         Some(BackupSubcommand::Operator(command)) => run_operator_command(&context, command, &arguments.source),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
-        Some(BackupSubcommand::TakeTriggered { trigger }) => take::create_backup_and_prune(&context, *trigger),
+        Some(BackupSubcommand::TakeTriggered { trigger }) => take::create_backup_unless_differing(&context, *trigger),
         Some(BackupSubcommand::PreStop) => Ok(context.wait_for_backup_or_restore()),
         Some(BackupSubcommand::Bbr { script }) => bbr::run_bbr_script(&context, *script),
     }
@@ -167,7 +167,10 @@ fn run_operator_command(
     source: &BackupSourceArgs,
 ) -> Result<ProgramExit> {
     match command {
-        BackupCommand::Take { .. } => take::create_backup_and_prune(context, BackupTrigger::Operator),
+        BackupCommand::Take { accept_differences: true, .. } => {
+            take::create_backup_and_prune(context, BackupTrigger::Operator)
+        }
+        BackupCommand::Take { .. } => take::create_backup_unless_differing(context, BackupTrigger::Operator),
         BackupCommand::List { json } => inventory::list_backups(context, *json),
         BackupCommand::Transactions(args) => transactions::list_transactions(context, args),
         BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
@@ -227,7 +230,7 @@ fn repository_access(arguments: &Args, config: &BackupConfig, member: &MemberCon
         cluster: source.from_cluster.clone().or_else(|| (!reads_any_cluster).then(|| member.cluster.name.clone())),
         claims_ownership: matches!(
             arguments.command,
-            Some(BackupSubcommand::Operator(BackupCommand::Take { claim_repository: true }))
+            Some(BackupSubcommand::Operator(BackupCommand::Take { claim_repository: true, .. }))
         ),
     })
 }

@@ -146,7 +146,7 @@ fn choose_check(instance: &str, inputs: &ScheduleInputs, state: &ScheduleState) 
     (is_recheck_due && !inputs.suspect_tables.is_empty()).then_some(DueCheck::Recheck)
 }
 
-fn covers_all_tables(summary: &DataCheckSummary) -> bool {
+pub(crate) fn covers_all_tables(summary: &DataCheckSummary) -> bool {
     summary.scope.is_none() && summary.incomplete_tables == 0
 }
 

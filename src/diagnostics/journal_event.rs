@@ -166,6 +166,7 @@ fn describe_event(event: &str, details: &Value) -> String {
         "stall.ended" => "can apply writes again, and rejoins".into(),
         "stall.server_killed" => format!("killed its mariadbd: {}", field("/reason")),
         "writer.opened" => format!("became the writer (before: {})", field("/previous")),
+        "writer.unreplicated" => "killed its mariadbd, which committed without replicating".into(),
         "writer.closed" => format!("is no longer the writer: {}", field("/reason")),
         SST_MEASURED_EVENT => format!("the SST took {} s", field("/seconds")),
         OOM_KILLED_EVENT => "mariadbd was killed when the kernel ran out of memory".into(),

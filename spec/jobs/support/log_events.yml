@@ -143,6 +143,7 @@ Agent:
   writer.suspended: The writer refuses application writes, because a member with a full disk cannot leave.
   writer.closed: This member is no longer the writer.
   writer.killed: "`mariadbd` was killed, because it had lost quorum and was not read-only after 10 seconds: its agent is down, or a rollback blocks `read_only`. This event is in `mariadb.err.log`."
+  writer.unreplicated: "`mariadbd` was killed, because a commit on it was not replicated. The member counts as differing until a complete data check."
   writer.opened: This member became the writer.
   writer.step_failed: The agent could not read, claim or hand over the writer role, and tries again. A single event is normal during a failover.
 

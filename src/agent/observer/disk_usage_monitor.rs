@@ -22,17 +22,21 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub struct DiskUsageMonitor {
     latest: Option<DiskUsage>,
-    last_started_at: Option<Instant>,
+    /// When the last scan started, and the free bytes at that time.
+    last_start: Option<(Instant, u64)>,
     scan_thread: Option<JoinHandle<DiskUsage>>,
 }
 
 impl DiskUsageMonitor {
-    /// Returns the latest measurement without blocking, and starts another one if it is due.
-    pub fn poll(&mut self, config: &MemberConfig) -> Option<DiskUsage> {
+    /// Returns the latest measurement without blocking, and starts another one if it is due. A disk can fill between two
+    /// regular scans, so one is also due when the free space has changed by a tenth.
+    pub fn poll(&mut self, config: &MemberConfig, free_bytes: u64) -> Option<DiskUsage> {
         if let Some(scan) = self.scan_thread.take_if(|scan| scan.is_finished()) {
             self.latest = scan.join().ok();
         }
-        if self.scan_thread.is_none() && self.last_started_at.is_none_or(|at| at.elapsed() >= SCAN_INTERVAL) {
+        let is_outdated =
+            |(at, free): (Instant, u64)| at.elapsed() >= SCAN_INTERVAL || free.abs_diff(free_bytes) > free / 10;
+        if self.scan_thread.is_none() && self.last_start.is_none_or(is_outdated) {
             let data_dir = config.mariadb.data_dir.clone();
             let backup_dir = config.paths.persistent_disk.as_ref().map(|disk| disk.join(BACKUP_DIR));
             let reserve = config.paths.state_dir.join(RESERVE_FILE);
@@ -42,7 +46,7 @@ impl DiskUsageMonitor {
                 ..measure_disk_usage(&data_dir, backup_dir.as_deref(), &reserve)
             };
             self.scan_thread = std::thread::Builder::new().name("disk-usage".into()).spawn(scan).ok();
-            self.last_started_at = Some(Instant::now());
+            self.last_start = Some((Instant::now(), free_bytes));
         }
         self.latest
     }

@@ -249,7 +249,7 @@ impl MemberObserver {
         let dir = &self.config.paths.state_dir;
         let space = observe_disk_space(dir);
         let usage_monitor = self.disk_usage_monitor.lock().ok().filter(|_| space.is_disk_nearly_full());
-        let disk_usage = usage_monitor.and_then(|mut monitor| monitor.poll(&self.config));
+        let disk_usage = usage_monitor.and_then(|mut monitor| monitor.poll(&self.config, space.free_bytes?));
         let store = self.store_probe.poll(dir);
         let tmp = self.tmp_probe.poll(&self.config.paths.tmp_dir);
         let log = self.config.mariadb.error_log.parent().map(|dir| self.log_probe.poll(dir)).unwrap_or_default();

@@ -58,6 +58,12 @@ pub(crate) async fn handle_closing(State(agent): State<Arc<AgentState>>) -> Json
     Json(AcceptedResponse { message: "polling the writer".into() })
 }
 
+pub(crate) async fn handle_confirmation(State(agent): State<Arc<AgentState>>) -> Json<AcceptedResponse> {
+    agent.writer.requests.confirm();
+    agent.writer.expect_change();
+    Json(AcceptedResponse { message: "confirmed".into() })
+}
+
 pub(crate) async fn handle_drain_clients(
     State(agent): State<Arc<AgentState>>,
     body: JsonBody<DrainClientsBody>,

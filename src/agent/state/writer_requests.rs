@@ -1,4 +1,4 @@
-//! What the agent's routes tell the writer thread: requests to drain the member, and contact with the proxies.
+//! What the agent's routes tell the writer thread: an operator's requests, and contact with the proxies.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -19,6 +19,8 @@ pub(crate) struct WriterRequests(Mutex<RequestState>);
 struct RequestState {
     /// Each request is a lease with the time of its last renewal, so it ends if the requester dies.
     drains: Vec<(Instant, DrainClientsBody)>,
+    /// When an operator last chose this member although it differs. That is a lease too.
+    confirmed_at: Option<Instant>,
     reached_at: Option<Instant>,
     /// Whether a proxy reached the member at the last poll, and since when that has been so.
     contact: Option<(bool, Instant)>,
@@ -47,6 +49,14 @@ impl WriterRequests {
     pub(crate) fn drain_request(&self) -> Option<DrainRequest> {
         let (_, body) = self.lock_and_expire().drains.first()?.clone();
         Some(DrainRequest { successor: body.successor, grace: Duration::from_millis(body.grace_ms) })
+    }
+
+    pub(crate) fn confirm(&self) {
+        self.lock_and_expire().confirmed_at = Some(Instant::now());
+    }
+
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.lock_and_expire().confirmed_at.is_some_and(|at| at.elapsed() < DRAIN_CLIENTS_LEASE)
     }
 
     /// Records a request from a proxy that also reaches this member's SQL port.

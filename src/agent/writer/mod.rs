@@ -27,7 +27,8 @@ use protocol::types::writer::{WriterStatus, WriterView};
 use tokio::sync::watch;
 
 use self::lost_holder::LostHolder;
-use self::server_gate::ServerGate;
+use self::server_gate::{ClaimOutcome, ServerGate};
+use crate::commit_proof::stop_unreplicated_server;
 use crate::failure_log::FailureLog;
 use crate::state::AgentState;
 use crate::state::writer_handle::WriterChannels;
@@ -102,6 +103,7 @@ impl WriterExecutor {
             members: cluster_poll.as_ref().map_or(&[], |poll| &poll.peers),
             stall: stall.as_ref(),
             drain_request: drain_request.as_ref(),
+            is_confirmed: agent.writer.requests.is_confirmed(),
             proxy_contact: agent.writer.requests.proxy_contact(),
             time_since_login: sql::time_since_last_login(),
             in_maintenance: agent.is_in_maintenance(),
@@ -154,7 +156,10 @@ impl WriterExecutor {
             }
             WriterCommand::CompareAndSet(view) => {
                 let config = self.config().clone();
-                self.gate()?.claim(&view, &config)?;
+                if self.gate()?.claim(&view, &config)? == ClaimOutcome::NotReplicated {
+                    stop_unreplicated_server(&self.agent)?;
+                    bail!("the claim was not replicated");
+                }
                 Some(WriterEvent::RecordReplaced)
             }
             WriterCommand::Open => self.gate()?.open().map(|()| Some(WriterEvent::Opened))?,

@@ -64,7 +64,7 @@ pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<Prog
         {
             Ok(ProgramExit::Done)
         }
-        BbrScript::Backup => take::create_backup_and_prune(context, BackupTrigger::Operator),
+        BbrScript::Backup => take::create_backup_unless_differing(context, BackupTrigger::Operator),
         BbrScript::PreRestoreLock => Ok(check_restore(&context.poll_members(), acting_member, &consent, 0)
             .map_or_else(|reason| print_refusal(&reason), |()| ProgramExit::Done)),
         BbrScript::Restore => {

@@ -9,7 +9,7 @@ use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::backup_status::member_status::{
     BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
 };
-use protocol::rules::data_rank::data_rank;
+use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::restore::disk_bytes_for_restore;
@@ -24,6 +24,8 @@ pub enum NoBackupSourceReason {
     SplitBrain,
     /// None of the listed members of the primary component is a usable backup source.
     NoHealthyMember(Vec<String>),
+    /// The data of every usable member is known to differ.
+    MembersDiffer,
 }
 
 /// Returns whether a member is in the primary component, has the cluster's data and can write to its disks. Donor and
@@ -35,22 +37,21 @@ fn is_usable_source(observation: &Observation) -> bool {
 }
 
 /// Selects the member to run `task`. In order of priority, it prefers a member that runs the `backup` job, is already
-/// running the task, has the best data rank (for a backup), is not busy with another task, is not backing off after a
+/// running the task, is not busy with another task, is not backing off after a
 /// failure, is not an SST donor, and is not the writer. Ties go to the last member in the configuration, because load
 /// balancers prefer the first healthy one.
 fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: BackupTask) -> Option<&'a str> {
-    let rank = |observation: &Observation, status: &MemberBackupStatus| {
+    let rank = |status: &MemberBackupStatus| {
         // A verification waits for a running backup, so that it tests the new one. A member with a local repository
         // stays the backup source, because another member would find its own repository empty and take extra backups.
         let is_busy = task == BackupTask::Take && status.running_task.is_some() && !status.is_local_repository;
-        let data = (task == BackupTask::Take).then(|| Reverse(data_rank(observation)));
-        (status.running_task == Some(task), data, !is_busy, !status.tasks_in_backoff.contains(&task))
+        (status.running_task == Some(task), !is_busy, !status.tasks_in_backoff.contains(&task))
     };
     let is_donor = |observation: &Observation| observation.process.as_ref().is_some_and(|status| status.has_sst_script);
     candidates
         .max_by_key(|observation| {
             let status = observation.monitoring.host.backup_status.as_deref();
-            (status.map(|status| rank(observation, status)), !is_donor(observation), !observation.is_writer())
+            (status.map(rank), !is_donor(observation), !observation.is_writer())
         })
         .map(|observation| observation.member.name.as_str())
 }
@@ -60,10 +61,14 @@ pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSource
     let observations = || peers.iter().filter_map(PeerStatus::observation);
     match find_primary_components(observations()) {
         PrimaryComponents::One(primary) => {
-            let serving = || observations().filter(|observation| is_usable_source(observation));
+            let usable = || observations().filter(|observation| is_usable_source(observation));
+            let serving = || usable().filter(|observation| data_rank(observation) == DataRank::Agrees);
             select_member(serving().filter(|observation| observation.missing_tables.is_empty()), BackupTask::Take)
                 .or_else(|| select_member(serving(), BackupTask::Take))
-                .ok_or(NoBackupSourceReason::NoHealthyMember(primary.members))
+                .ok_or_else(|| match usable().next() {
+                    Some(_) => NoBackupSourceReason::MembersDiffer,
+                    None => NoBackupSourceReason::NoHealthyMember(primary.members),
+                })
         }
         PrimaryComponents::None => Err(NoBackupSourceReason::NoPrimary),
         PrimaryComponents::Split(_) => Err(NoBackupSourceReason::SplitBrain),

@@ -363,11 +363,11 @@ fn backup_source_is_the_last_healthy_idle_member() {
 }
 
 #[test]
-fn differing_member_backs_up_and_archives_only_until_a_better_one_does() {
+fn differing_member_takes_no_backup_and_archives_only_until_a_better_one_does() {
     let rows = [
-        ([false, false, true], [false, false, true], "mysql/1", [true, true, true]),
-        ([false, false, true], [false, true, true], "mysql/1", [false, true, false]),
-        ([true, true, true], [false, true, true], "mysql/2", [false, false, true]),
+        ([false, false, true], [false, false, true], Ok("mysql/1"), [true, true, true]),
+        ([false, false, true], [false, true, true], Ok("mysql/1"), [false, true, false]),
+        ([true, true, true], [false, true, true], Err(NoBackupSourceReason::MembersDiffer), [false, false, true]),
     ];
     check_all_rows(rows, |(differs, is_archiving, source, archives)| {
         let peers = all_members(|n| {
@@ -376,7 +376,7 @@ fn differing_member_backs_up_and_archives_only_until_a_better_one_does() {
             let observation = with_backup_status(n, |status| status.archive_state = state.clone());
             if differs[n as usize] { observation.differing() } else { observation }
         });
-        assert_eq!(select_backup_source(&peers), Ok(source));
+        assert_eq!(select_backup_source(&peers), source);
         assert_eq!([0, 1, 2].map(|n| should_archive_binlogs(&peers, &member(n).name)), archives);
     });
 }

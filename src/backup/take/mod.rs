@@ -19,6 +19,7 @@ use host::files::enlarge_pipe_buffer;
 use host::mariadbd;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::sst_stream::{self, TruncatedStream};
+use host::observe::observe_local_member;
 use host::program::command_line;
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use host::sql::unsupported_tables::find_non_innodb_tables;
@@ -30,7 +31,8 @@ use mysql::prelude::Queryable;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
-use protocol::rules::data_rank::{DataRank, rank_in_status};
+use protocol::rules::data_rank::{DataRank, data_rank};
+use protocol::rules::switchover::find_observation;
 
 use crate::binlog::LOCAL_GTID_DOMAIN_ID;
 use crate::binlog::local_files::{BinlogFilesSnapshot, BinlogRange};
@@ -49,17 +51,23 @@ use crate::run_or_follow_task::run_or_follow_task;
 use crate::tables::checksums::TableChecksumSample;
 use crate::take::server_wait_reporter::ServerWaitReporter;
 
+const CONFIRMATION: &str =
+    "To back up such a member's version, run `galera-ctl backup take --accept-differences` on its VM";
+
 /// Implements the `backup` errand. Succeeds only if this member or the selected backup source has taken a backup.
 pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {
     let peers = context.poll_members();
     match select_backup_source(&peers) {
         Ok(source) => run_or_follow_task(context, BackupTask::Take, &peers, source, || {
-            create_backup_and_prune(context, BackupTrigger::Operator)
+            create_backup_unless_differing(context, BackupTrigger::Operator)
         }),
         Err(reason) => {
             let reason = match reason {
                 NoBackupSourceReason::NoPrimary => "there is no primary component".into(),
                 NoBackupSourceReason::SplitBrain => "there are two primary components".into(),
+                NoBackupSourceReason::MembersDiffer => {
+                    format!("the data of every healthy member differs. {CONFIRMATION}")
+                }
                 NoBackupSourceReason::NoHealthyMember(members) => {
                     format!("no member of the primary component ({}) is healthy", format_names(&members))
                 }
@@ -68,6 +76,24 @@ pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {
             Ok(ProgramExit::Refused)
         }
     }
+}
+
+/// Like [`create_backup_and_prune`], but refuses if this member is known to differ.
+pub fn create_backup_unless_differing(context: &BackupContext, trigger: BackupTrigger) -> Result<ProgramExit> {
+    let name = &context.member.instance;
+    // Only the agent knows the writer. While the agent is down, its last findings count.
+    let own = match find_observation(name, &context.poll_members()) {
+        Some(observation) => observation.clone(),
+        None => observe_local_member(&context.member)?,
+    };
+    if data_rank(&own) == DataRank::Agrees {
+        return create_backup_and_prune(context, trigger);
+    }
+    print_wrapped(&format!(
+        "Refused: the data of {name} differs from that of other members; see `galera-ctl status`. {CONFIRMATION}. No \
+         backup was taken."
+    ));
+    Ok(ProgramExit::Refused)
 }
 
 /// Takes a backup from this member, then deletes expired backups and binlogs unless a restore is running. A failure to
@@ -79,13 +105,6 @@ pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) 
             "{local_name} is taking a backup of cluster {} into {}.",
             context.member.cluster.name, context.repository
         ));
-        let status = host::state::consistency_file::read_consistency_status(&context.member.paths.state_dir);
-        if rank_in_status(&status, local_name) != DataRank::Agrees {
-            print_wrapped(&format!(
-                "Warning: the data of {local_name} differs from that of other members, and the backup will contain \
-                 this member's version. For details, run `galera-ctl status`."
-            ));
-        }
         // Done first, because the new backup may need the space.
         let mut prune_errors = remove_unfinished_backups(context);
         let backup = take_backup(

@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use galera::transaction_id::Gtid;
 use host::agent_api::switchover::fetch_statuses;
@@ -20,7 +20,7 @@ use protocol::types::writer::ReadOnlyMode;
 use super::switchover::print_refusal;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A commit waits for flow control and schema changes.
+/// A current read waits for flow control and schema changes.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Subcommands of `galera-ctl read-only`.
@@ -43,7 +43,8 @@ impl ReadOnlySubcommand {
             return Ok(print_refusal(&"read-only mode needs proxies; without them, all members accept writes"));
         }
         let is_on = self == ReadOnlySubcommand::On;
-        store_mode(config, is_on).context("could not store the mode; check it with `galera-ctl status`")?;
+        agent::store_read_only_mode(config, is_on)
+            .context("could not store the mode; check it with `galera-ctl status`")?;
         let writer = wait_for_writer(config, if is_on { ReadOnlyMode::InForce } else { ReadOnlyMode::Off })?;
         if !is_on {
             print_line!("The cluster accepts writes. The writer is {writer}.");
@@ -63,16 +64,6 @@ fn connect(config: &MemberConfig) -> Result<Conn> {
         .with_context(|| format!("could not connect to mariadbd on {}", config.instance))?;
     connection.query_drop("SET SESSION wsrep_sync_wait = 3, wsrep_dirty_reads = OFF").map_err(to_readable_error)?;
     Ok(connection)
-}
-
-fn store_mode(config: &MemberConfig, is_on: bool) -> Result<()> {
-    let mut connection = connect(config)?;
-    // Without `wsrep_on`, the change would not be replicated.
-    let update = format!("UPDATE mariadb_galera.writer SET is_read_only = {is_on} WHERE id = 1 AND @@wsrep_on");
-    connection.query_drop(update).map_err(to_readable_error)?;
-    let stored = connection.query_first("SELECT is_read_only FROM mariadb_galera.writer WHERE id = 1");
-    ensure!(stored.map_err(to_readable_error)? == Some(is_on), "this member has no current writer record");
-    Ok(())
 }
 
 /// Returns the name of the writer once it is in `mode`.

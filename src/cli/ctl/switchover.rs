@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use clap::Args;
 use host::agent_api::client::AgentClient;
-use host::agent_api::switchover::{ClientDrain, is_writer};
+use host::agent_api::switchover::{ClientDrain, confirm_writer, is_writer};
 use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::{find_member, parse_duration};
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::switchover::{self, OtherColumns, SwitchoverRefused, find_observation};
+use protocol::rules::switchover::{self, SwitchoverRefused};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 
@@ -42,30 +42,29 @@ impl DrainGraceArgs {
 pub struct SwitchoverArgs {
     /// The new writer; defaults to the first other healthy member
     member: Option<String>,
+    /// Confirm that MEMBER has the correct data, although it differs from other members
+    #[arg(long, requires = "member")]
+    accept_differences: bool,
     #[command(flatten)]
     grace: DrainGraceArgs,
 }
 
 impl SwitchoverArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
-        let SwitchoverArgs { member: to, grace } = self;
+        let SwitchoverArgs { member: to, accept_differences, grace } = self;
         to.as_deref().map(|name| find_member(&config.cluster, name)).transpose()?;
         let peers = poll_members(config);
-        let (from, to) = match resolve_old_and_new_writer(config, to.as_deref(), &peers) {
+        let (from, to) = match resolve_old_and_new_writer(config, to.as_deref(), accept_differences, &peers) {
             Ok(writers) => writers,
             Err(reason) => return Ok(print_refusal(&reason)),
         };
-        if from == to {
+        if from.is_none() {
+            confirm_writer(config, to)?;
+        }
+        let Some(from) = from.filter(|from| *from != to) else {
             print_line!("The writer is {}.", to.name);
             return Ok(ProgramExit::Done);
-        }
-        let observations = find_observation(&to.name, &peers).zip(find_observation(&from.name, &peers));
-        if let Some(obstacle) = observations.and_then(|(to, from)| OtherColumns::find(to, from)) {
-            let warning = format!(
-                "Warning: {obstacle}. Applications may read wrong rows there, and new rows will be wrong on the members that differ from it."
-            );
-            print_line!("{}", terminal::wrap_indented("", &warning));
-        }
+        };
         grace.with_clients_drained(config, from, Some(to), || {
             ensure!(
                 is_writer(config, to),
@@ -77,25 +76,28 @@ impl SwitchoverArgs {
     }
 }
 
-/// Returns the current writer and the switchover target.
+/// Returns the current writer and the switchover target. Only a confirmed target needs no current writer.
 fn resolve_old_and_new_writer<'a>(
     config: &MemberConfig,
     to: Option<&str>,
+    is_confirmed: bool,
     peers: &'a [PeerStatus],
-) -> Result<(&'a Member, &'a Member), SwitchoverRefused> {
+) -> Result<(Option<&'a Member>, &'a Member), SwitchoverRefused> {
     if !config.single_writer {
         return Err(SwitchoverRefused::NoProxy);
     }
-    let from = switchover::current_writer(peers).ok_or(SwitchoverRefused::NoWriter)?;
+    let Some(from) = switchover::current_writer(peers) else {
+        let to = switchover::check_switchover_target(to.ok_or(SwitchoverRefused::NoWriter)?, is_confirmed, peers)?;
+        return if is_confirmed { Ok((None, to)) } else { Err(SwitchoverRefused::NoWriter) };
+    };
     if peers.iter().any(|peer| peer.member == *from && peer.observation().is_none()) {
         return Err(SwitchoverRefused::Unreachable(from.name.clone()));
     }
-    // The best other member may still have a worse data rank than the writer.
     let name = match to {
         Some(name) => name,
         None => &switchover::choose_switchover_target(&from.name, peers)?.name,
     };
-    Ok((from, switchover::check_switchover_target(name, peers)?))
+    Ok((Some(from), switchover::check_switchover_target(name, is_confirmed, peers)?))
 }
 
 pub(super) fn poll_members(config: &MemberConfig) -> Vec<PeerStatus> {

@@ -111,11 +111,6 @@ pub fn run_data_check(
     let (mut listed, known_differences) = list_tables(&session, options)?;
     let known_tables: BTreeSet<_> =
         known_differences.iter().filter_map(apply_result::table_with_differing_rows).collect();
-    // A table with a known difference may have been dropped. Its comparison then clears the difference.
-    for name in known_tables.iter().filter(|name| options.includes(name)) {
-        let unlisted = ListedTable { name: name.clone(), engine: String::new(), estimated_rows: 0 };
-        listed.entry(name.clone()).or_insert(unlisted);
-    }
     if options.trigger != CheckTrigger::Recheck {
         options.ensure_scope_exists(&listed)?;
     }
@@ -206,9 +201,8 @@ fn check_table(session: &mut CheckSession, table: ListedTable) -> TableReport {
 fn store_table_result(session: &mut CheckSession, report: TableReport, known: &BTreeSet<TableName>) -> TableReport {
     let comparison = match &report.outcome {
         TableOutcome::RowsDiffer { groups, detail, .. } => Some((groups.clone(), detail.clone())),
-        TableOutcome::Identical | TableOutcome::Dropped | TableOutcome::Skipped { .. }
-            if known.contains(&report.name) =>
-        {
+        // A table that is gone may have been renamed, which only the comparison of definitions can tell.
+        TableOutcome::Identical | TableOutcome::Skipped { .. } if known.contains(&report.name) => {
             Some((vec![session.participants.names()], String::new()))
         }
         _ => None,

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::mariadbd::datadir::DataDir;
@@ -26,6 +27,7 @@ use self::rules::{Objects, ObjectsByMember};
 use self::scan::Scanner;
 use crate::altered_tables::TableDigests;
 use crate::data_check::TableName;
+use crate::schedule::covers_all_tables;
 use crate::store::ConsistencyStore;
 
 /// Agent route that returns digests of the member's definitions.
@@ -63,6 +65,14 @@ pub struct DefinitionsResponse {
     objects: Option<Objects>,
 }
 
+/// The scans of the local member, as far as they have been followed without a gap.
+struct ScanHistory {
+    /// When the agent started. It knows nothing about earlier DDL.
+    started_at: Timestamp,
+    /// The last scan that succeeded, and when it began.
+    last: Option<(Timestamp, Arc<DefinitionsResponse>)>,
+}
+
 /// Scans the local member and compares it with its peers.
 #[derive(Debug)]
 pub struct DefinitionMonitor {
@@ -89,8 +99,10 @@ impl DefinitionMonitor {
         let shared = Arc::clone(&monitor);
         std::thread::Builder::new().name("definitions".into()).spawn(move || {
             let mut last_error = None;
+            let mut history = ScanHistory { started_at: clock::now(), last: None };
             for cycle in 0..=usize::MAX {
-                let error = shared.compare_members(&writer, cycle).err().map(|error| format!("{error:#}"));
+                let error =
+                    shared.compare_members(&writer, &mut history, cycle).err().map(|error| format!("{error:#}"));
                 if let Some(reason) = error.as_ref().filter(|_| error != last_error) {
                     log::info("definitions.comparison_skipped", &[("reason", reason)]);
                 }
@@ -192,25 +204,42 @@ impl DefinitionMonitor {
         connection.query_drop("SET SESSION wsrep_sync_wait = 0, lock_wait_timeout = 1")?;
         let is_missing = scan::is_admin_account_missing(&mut connection, &self.config.mariadb.admin_user)?;
         self.store.update(|record| record.admin_account_missing = is_missing)?;
-        self.scan(&mut connection, &BTreeSet::new())
+        let scan = self.scan(&mut connection, &BTreeSet::new())?;
+        let known = self.store.record().differences;
+        // A scan can miss both names of a table that is being renamed.
+        if scan.objects.as_ref().is_some_and(|objects| rules::lacks_differing_table(&known, objects)) {
+            return self.scan(&mut connection, &BTreeSet::new());
+        }
+        Ok(scan)
     }
 
-    fn compare_members(&self, writer: &impl Fn() -> Option<String>, cycle: usize) -> Result<()> {
+    /// Scans the local member, and follows the differences in rows through the DDL since the last scan.
+    fn scan_and_follow_rows(&self, history: &mut ScanHistory) -> Result<Arc<DefinitionsResponse>> {
+        let scanned_at = clock::now();
+        let own = self.scan_and_check_admin_account().map(Arc::new);
+        *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner) = own.as_ref().ok().cloned();
+        let own = own?;
+        if let Some((previous_at, previous)) = history.last.as_ref().filter(|(_, scan)| scan.data_id == own.data_id)
+            && let Some((before, after)) = previous.objects.as_ref().zip(own.objects.as_ref())
+        {
+            let (before, after) = ((*previous_at, before), (scanned_at, after));
+            self.store.update(|record| rules::follow_differing_rows(&mut record.differences, before, after))?;
+        }
+        history.last = Some((scanned_at, Arc::clone(&own)));
+        Ok(own)
+    }
+
+    fn compare_members(
+        &self,
+        writer: &impl Fn() -> Option<String>,
+        history: &mut ScanHistory,
+        cycle: usize,
+    ) -> Result<()> {
         let store = &self.store;
         let deployed: Vec<&str> = self.config.cluster.members.iter().map(|member| member.name.as_str()).collect();
         store.update(|record| rules::forget_removed_members(&mut record.differences, &deployed))?;
-        let (scanned_at, earlier_writer) = (clock::now(), writer());
-        let own = self.scan_and_check_admin_account().map(Arc::new);
-        let previous = std::mem::replace(
-            &mut *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner),
-            own.as_ref().ok().cloned(),
-        );
-        let own = own?;
-        if let Some((before, after)) =
-            previous.as_ref().and_then(|scan| scan.objects.as_ref()).zip(own.objects.as_ref())
-        {
-            store.update(|record| rules::follow_renamed_tables(&mut record.differences, before, after))?;
-        }
+        let earlier_writer = writer();
+        let own = self.scan_and_follow_rows(history)?;
         let (_, mut peers) = self.config.self_and_peers()?;
         let mut responses = self.ask_peers(&peers, &DefinitionsRequest::UnlessTotal(own.total.clone()));
         // Also of a peer that cannot be compared, for example during an upgrade.
@@ -231,7 +260,11 @@ impl DefinitionMonitor {
         let cached = responses.into_iter().chain([(*own).clone()]);
         let cached = cached.map(|it| (it.member, it.objects.or_else(|| own.objects.clone()).unwrap_or_default()));
         let cached: ObjectsByMember = cached.collect();
-        store.update(|record| rules::forget_dropped_tables(&mut record.differences, &cached, scanned_at))?;
+        let complete_check = store.record().last_data_check.filter(covers_all_tables);
+        let checked_from = complete_check.map(|it| Timestamp(it.finished_at.0.saturating_sub(it.duration_secs * 1000)));
+        if let Some(checked_from) = checked_from.filter(|at| *at > history.started_at) {
+            store.update(|record| rules::forget_unplaced_rows(&mut record.differences, &cached, checked_from))?;
+        }
         let suspects = select_batch(rules::find_suspects(&known, &cached), cycle);
         if suspects.is_empty() {
             self.remember_writer(earlier_writer, &servers);

@@ -135,35 +135,60 @@ pub fn apply_rounds(
     }
 }
 
-/// Moves a difference in rows to a table that has appeared with the same columns while its own table has gone, between
-/// the scans `before` and `after` of one member. If that was no `RENAME TABLE`, the next data check ends the difference.
-pub fn follow_renamed_tables(known: &mut [Difference], before: &Objects, after: &Objects) {
-    for difference in known.iter_mut().filter(|it| it.kind != DifferenceKind::Definition) {
-        let columns = before.get(&difference.object).and_then(|version| version.columns.as_ref());
-        if columns.is_none() || after.contains_key(&difference.object) {
-            continue;
-        }
-        let mut appeared = after.iter().filter(|(name, _)| !before.contains_key(*name));
-        if let Some((name, _)) = appeared.find(|(_, version)| version.columns.as_ref() == columns) {
-            difference.object.clone_from(name);
+fn is_about_table_rows(difference: &Difference) -> bool {
+    difference.kind != DifferenceKind::Definition && TableName::from_object(&difference.object).is_some()
+}
+
+/// Returns whether `objects` lacks a table whose rows are known to differ.
+pub fn lacks_differing_table(known: &[Difference], objects: &Objects) -> bool {
+    known.iter().any(|difference| is_about_table_rows(difference) && !objects.contains_key(&difference.object))
+}
+
+/// One member's objects, and when their scan began.
+pub type DatedObjects<'a> = (Timestamp, &'a Objects);
+
+/// Follows the differences in rows through the DDL between two scans of the same data files.
+///
+/// Once DDL has touched a table, its rows can be in any table that DDL has touched too. Each of those inherits the
+/// difference, until a data check has compared it. If there is none, a table that has gone was dropped.
+pub fn follow_differing_rows(known: &mut Vec<Difference>, before: DatedObjects, after: DatedObjects) {
+    let ((before_at, before), (after_at, after)) = (before, after);
+    let stamp = |objects: &Objects, name: &str| objects.get(name).map(|version| version.stamp);
+    let has_changed = |name: &str| stamp(before, name) != stamp(after, name);
+    let is_touched = |difference: &Difference| match before.contains_key(&difference.object) {
+        true => has_changed(&difference.object),
+        false => (before_at..after_at).contains(&difference.detected_at) && !after.contains_key(&difference.object),
+    };
+    let touched: Vec<Difference> =
+        known.iter().filter(|it| is_about_table_rows(it) && is_touched(it)).cloned().collect();
+    for difference in touched {
+        known.retain(|it| *it != difference || after.contains_key(&it.object));
+        for table in after.keys().filter(|name| TableName::from_object(name).is_some() && has_changed(name)) {
+            if !known.iter().any(|it| is_about_table_rows(it) && it.object == *table) {
+                let detail = format!("may have the rows of {}", difference.object);
+                known.push(Difference { object: table.clone(), detail, ..difference.clone() });
+            }
         }
     }
 }
 
-/// Removes the differences in the rows of tables that none of their members has any more. A difference that was found
-/// after `scanned_at` stays, because its table can be newer than the scans.
-pub fn forget_dropped_tables(known: &mut Vec<Difference>, members: &ObjectsByMember, scanned_at: Timestamp) {
+/// Removes the differences in rows that belong to no table any more, once all tables have been compared since. That
+/// check began at `checked_from`.
+pub fn forget_unplaced_rows(known: &mut Vec<Difference>, members: &ObjectsByMember, checked_from: Timestamp) {
     known.retain(|difference| {
         let is_about_rows = difference.kind != DifferenceKind::Definition;
-        let is_dropped = members.values().all(|objects| !objects.contains_key(&difference.object));
-        !(is_about_rows && is_dropped && difference.detected_at < scanned_at && can_revise(difference, members))
+        let is_unplaced = members.values().all(|objects| !objects.contains_key(&difference.object));
+        !(is_about_rows && is_unplaced && difference.detected_at < checked_from && can_revise(difference, members))
     });
 }
 
-/// Removes members that are no longer deployed, and the definition differences that only they caused.
+/// Removes the differences that only members caused which are no longer deployed. Such a member stays in any other
+/// difference in rows, because it counts for the majority.
 pub fn forget_removed_members(known: &mut Vec<Difference>, deployed: &[&str]) {
-    known.retain_mut(|difference| {
-        difference.kind != DifferenceKind::Definition || difference.retain_members(|name| deployed.contains(&name))
+    let is_deployed = |name: &str| deployed.contains(&name);
+    known.retain_mut(|difference| match difference.kind {
+        DifferenceKind::Definition => difference.retain_members(is_deployed),
+        DifferenceKind::Rows | DifferenceKind::SuspectRows => difference.clone().retain_members(is_deployed),
     });
 }
 
@@ -246,39 +271,47 @@ mod tests {
     }
 
     #[test]
-    fn difference_in_rows_ends_when_no_member_has_its_table() {
-        for (digests, scanned_at, is_kept, case) in [
+    fn difference_in_rows_without_a_table_ends_with_a_complete_check() {
+        for (digests, checked_from, is_kept, case) in [
             ("---", 6, false, "dropped"),
             ("aaa", 6, true, "not dropped"),
             ("--a", 6, true, "one member still has it"),
             ("-- ", 6, true, "a member is down"),
-            ("---", 5, true, "created after the scans"),
+            ("---", 5, true, "found after the check began"),
         ] {
             let groups = vec![vec!["0".into(), "1".into()], vec!["2".into()]];
             let (kind, object, detail) = (DifferenceKind::Rows, "t".into(), String::new());
             let (column_groups, reference, detected_at) = (Vec::new(), None, Timestamp(5));
             let mut known = vec![Difference { kind, object, detail, groups, column_groups, reference, detected_at }];
-            forget_dropped_tables(&mut known, &members(digests, 0), Timestamp(scanned_at));
+            forget_unplaced_rows(&mut known, &members(digests, 0), Timestamp(checked_from));
             assert_eq!(!known.is_empty(), is_kept, "{case}");
         }
     }
 
     #[test]
-    fn difference_in_rows_follows_a_renamed_table() {
+    fn difference_in_rows_follows_ddl() {
+        // Each word is a table with its stamp.
         let scan = |tables: &str| -> Objects {
-            let version = |columns: &str| ObjectVersion { digest: None, columns: Some(columns.into()), stamp: 0 };
-            tables.split(' ').filter_map(|it| it.split_once(':')).map(|(name, it)| (name.into(), version(it))).collect()
+            let version = |stamp: &str| ObjectVersion { digest: None, columns: None, stamp: stamp.parse().unwrap() };
+            let words = tables.split(' ').filter_map(|word| word.split_once(':'));
+            words.map(|(name, stamp)| (format!("table d.{name}"), version(stamp))).collect()
         };
-        for (after, expected, case) in [
-            ("new:a twin:a", "new", "renamed"),
-            ("t:a new:a twin:a", "t", "copied"),
-            ("twin:a", "t", "dropped"),
-            ("new:b twin:a", "t", "dropped, and another table created"),
+        for (before, detected_at, after, expected, case) in [
+            ("t:1 u:1", 0, "t:1 u:2 new:1", "t", "other tables have changed"),
+            ("t:1 u:1", 0, "new:2 u:1", "new", "renamed"),
+            ("t:1 u:1", 0, "a:2 b:2 u:1", "a b", "renamed, and another table created"),
+            ("t:1 u:1", 0, "t:2 u:2", "t u", "swapped"),
+            ("t:1 u:1", 0, "u:1", "", "dropped"),
+            ("u:1", 15, "new:2 u:1", "new", "created, compared and renamed between the scans"),
+            ("u:1", 25, "new:2 u:1", "t", "created after the scans"),
+            ("u:1", 0, "new:2 u:1", "t", "gone while the agent was down"),
         ] {
             let difference = protocol::fixtures::column_difference(&[&[0, 1], &[2]], None);
-            let mut known = [Difference { kind: DifferenceKind::Rows, object: "t".into(), ..difference }];
-            follow_renamed_tables(&mut known, &scan("t:a twin:a"), &scan(after));
-            assert_eq!(known[0].object, expected, "{case}");
+            let (kind, object, detected_at) = (DifferenceKind::Rows, "table d.t".into(), Timestamp(detected_at));
+            let mut known = vec![Difference { kind, object, detected_at, ..difference }];
+            follow_differing_rows(&mut known, (Timestamp(10), &scan(before)), (Timestamp(20), &scan(after)));
+            let tables: Vec<_> = known.iter().map(|it| it.object.trim_start_matches("table d.")).collect();
+            assert_eq!(tables.join(" "), expected, "{case}");
         }
     }
 
@@ -286,6 +319,9 @@ mod tests {
     fn difference_ends_when_its_member_is_removed() {
         let mut known = Vec::new();
         compare(&mut known, "aab", [0; 3]);
+        known.push(Difference { kind: DifferenceKind::Rows, ..known[0].clone() });
+        forget_removed_members(&mut known, &["0", "2"]);
+        assert_eq!(known.iter().map(|it| it.members().count()).collect::<Vec<_>>(), [2, 3]);
         forget_removed_members(&mut known, &["0", "1"]);
         assert_eq!(known, []);
     }

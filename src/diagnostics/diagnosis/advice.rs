@@ -221,7 +221,7 @@ impl AutomaticAction {
                 "a member that has left rejoins once its disk is writable and has space".into()
             }
             AutomaticAction::KeepWriter(writer) => format!(
-                "nothing is repaired automatically, and the writer{} is not moved; `galera-ctl switchover` moves it",
+                "nothing is repaired automatically, and the writer{} is not moved. If it fails, no member that differs takes over",
                 writer.as_ref().map_or(String::new(), |name| format!(" ({name})"))
             ),
             AutomaticAction::ElectWriter => {
@@ -763,6 +763,15 @@ pub(super) fn default_advice(finding: &ClusterFinding) -> OperatorAdvice {
                 "if this lasts, start any agent that is down. If the old writer cannot close, stop it with \
                  `monit stop mariadb`. To see which step fails, run on each member",
                 "tail /var/vcap/sys/log/galera-agent/galera-agent.log",
+            ),
+            no_bootstrap,
+        ),
+        F::OnlyDifferingCandidates(_) => (
+            Standard("the last writer, or another member that does not differ, takes over once it is Synced"),
+            step(
+                "bring back the member that has the correct data. If one of the running members has it, confirm that \
+                 with `galera-ctl switchover MEMBER --accept-differences`, and copy it to a replaced member with \
+                 `galera-ctl repair`",
             ),
             no_bootstrap,
         ),

@@ -43,6 +43,8 @@ pub enum ClusterFinding {
     PrimaryNoUsableMember(Vec<String>),
     /// A primary component exists, but has no writer. Names the member that holds the role without being open, if any.
     PrimaryWithoutWriter(Option<String>),
+    /// A primary component has no writer, because each of its candidates differs. Names them.
+    OnlyDifferingCandidates(Vec<String>),
     /// The named writer is in the primary component, but the proxies cannot connect to it.
     WriterUnreached(String),
     PrimaryWritesStalled(WriteStallCause),
@@ -214,9 +216,10 @@ impl ClusterFinding {
             | Self::RecoveryInProgressStarting(_)
             | Self::RecoveryInProgressStopping(_)
             | Self::FirstDeploy(_) => ClusterCode::ClusterStarting,
-            Self::PrimaryNoUsableMember(_) | Self::PrimaryWithoutWriter(_) | Self::WriterUnreached(_) => {
-                ClusterCode::NoWriter
-            }
+            Self::PrimaryNoUsableMember(_)
+            | Self::PrimaryWithoutWriter(_)
+            | Self::OnlyDifferingCandidates(_)
+            | Self::WriterUnreached(_) => ClusterCode::NoWriter,
             Self::PrimaryWritesStalled(_) => ClusterCode::WritesStalled,
             Self::AgentsUnreachable { .. } | Self::DegradedToOne(_) | Self::Degraded { .. } => ClusterCode::Degraded,
             Self::MinorityOnly { .. } | Self::NoPrimaryReachable { .. } | Self::AllNonPrimaryPartitioned { .. } => {
@@ -280,6 +283,11 @@ impl fmt::Display for ClusterFinding {
                 f.write_str("the cluster has quorum, but no writer")?;
                 holder.as_ref().map_or(Ok(()), |holder| write!(f, ": {holder} has not finished opening or closing"))
             }
+            ClusterFinding::OnlyDifferingCandidates(members) => write!(
+                f,
+                "the cluster has quorum, but no writer, because the data of {} is known to differ",
+                format_names(members)
+            ),
             ClusterFinding::WriterUnreached(writer) => {
                 write!(f, "the cluster has quorum, but new connections do not reach the writer, {writer}")
             }

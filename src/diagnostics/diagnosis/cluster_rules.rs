@@ -191,9 +191,15 @@ fn check_no_writer(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.primary_component()?;
     let has_candidate = snapshot.usable_members().any(|o| o.writer.is_some());
     (has_candidate && current_writer(snapshot.peers).is_none()).then(|| {
-        let busy =
-            snapshot.primary_members().filter_map(|(o, _)| o.writer.as_ref()).find(|s| s.phase != WriterPhase::Closed);
-        let finding = ClusterFinding::PrimaryWithoutWriter(busy.map(|status| status.member.clone()));
+        let statuses = || snapshot.primary_members().filter_map(|(o, _)| o.writer.as_ref());
+        let busy = statuses().find(|status| status.phase != WriterPhase::Closed);
+        let (differing, eligible): (Vec<_>, Vec<_>) =
+            statuses().filter_map(|status| Some((status, status.candidacy?))).partition(|(_, it)| it.is_outranked);
+        let finding = if busy.is_none() && eligible.is_empty() && !differing.is_empty() {
+            ClusterFinding::OnlyDifferingCandidates(differing.iter().map(|(status, _)| status.member.clone()).collect())
+        } else {
+            ClusterFinding::PrimaryWithoutWriter(busy.map(|status| status.member.clone()))
+        };
         let matched = ClusterRuleMatch::new(finding, snapshot.unhealthy_evidence());
         ClusterRuleMatch { confidence: Some(DiagnosisConfidence::Unconfirmed), ..matched }
     })

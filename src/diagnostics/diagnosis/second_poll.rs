@@ -80,8 +80,12 @@ pub(crate) fn confirm_diagnosis(
     if before.code == diagnosis.code {
         diagnosis.evidence.push(ClusterEvidence::ConfirmedBySecondPoll(interval_secs));
         // These were unconfirmed only because they had been seen in a single poll.
-        let has_no_writer =
-            matches!(diagnosis.finding, ClusterFinding::PrimaryWithoutWriter(_) | ClusterFinding::WriterUnreached(_));
+        let has_no_writer = matches!(
+            diagnosis.finding,
+            ClusterFinding::PrimaryWithoutWriter(_)
+                | ClusterFinding::OnlyDifferingCandidates(_)
+                | ClusterFinding::WriterUnreached(_)
+        );
         if diagnosis.code == ClusterCode::WritesStalled || has_no_writer {
             diagnosis.confidence = DiagnosisConfidence::Certain;
         }

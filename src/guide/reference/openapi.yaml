@@ -378,6 +378,12 @@ paths:
       responses:
         "200": &noted {description: The request was noted, content: {application/json: {schema: {$ref: "#/components/schemas/AcceptedResponse"}}}}
         "401": *unauthorized
+  /v1/writer/confirmation:
+    post:
+      summary: Let this member claim the vacant writer role during the next 10 s, although its data differs
+      responses:
+        "200": *noted
+        "401": *unauthorized
   /v1/drain-clients:
     post:
       summary: Start or stop draining this member's clients

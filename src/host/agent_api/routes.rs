@@ -60,6 +60,8 @@ pub const WRITER: &str = "/v1/writer";
 pub const WRITER_WAIT: Duration = Duration::from_secs(2);
 /// Route on which the writer announces that it is about to close.
 pub const WRITER_CLOSING: &str = "/v1/writer/closing";
+/// Route on which an operator lets the member claim a vacant role, although its data differs.
+pub const WRITER_CONFIRMATION: &str = "/v1/writer/confirmation";
 /// Route that starts or ends draining, during which the member hands over the writer role and avoids taking it.
 pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
 

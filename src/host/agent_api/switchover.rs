@@ -5,7 +5,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use protocol::rules::switchover::{find_observation, find_required_successor, most_advanced_successor};
+use protocol::rules::switchover::{
+    SwitchoverRefused, find_observation, find_required_successor, most_advanced_successor,
+};
 use protocol::timers::{CATCH_UP_TIMEOUT, DRAIN_CLIENTS_RENEWAL_INTERVAL, SWITCHOVER_TIMEOUT};
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{Observation, SqlProbe};
@@ -29,7 +31,7 @@ const MAX_WRITER_POLLS: usize = 3;
 pub struct ClientDrain<'a> {
     pub config: &'a MemberConfig,
     pub member: &'a Member,
-    /// The next writer; `None` lets the members choose, but passes over one with other columns if possible.
+    /// The next writer; `None` lets the members choose among those that do not differ.
     pub successor: Option<&'a Member>,
     /// Time that open transactions get to finish.
     pub grace: Duration,
@@ -43,7 +45,10 @@ impl ClientDrain<'_> {
             return work();
         }
         let (client, operation_id) = (AgentClient::from_config(self.config), random_uuid()?);
-        let successor = self.successor.cloned().or_else(|| self.poll_required_successor(&client, &report));
+        let successor = match self.successor {
+            Some(named) => Some(named.clone()),
+            None => self.poll_required_successor(&client)?,
+        };
         ClientDrain { successor: successor.as_ref(), ..*self }.wait_for_successor(&report)?;
         let was_writer = is_writer(self.config, self.member);
         let set_draining = |draining| {
@@ -69,11 +74,10 @@ impl ClientDrain<'_> {
         result
     }
 
-    /// Whether the work may go on without a suitable successor is the caller's decision.
-    fn poll_required_successor(&self, client: &AgentClient, report: impl Fn(String)) -> Option<Member> {
+    fn poll_required_successor(&self, client: &AgentClient) -> Result<Option<Member>> {
         let peers = client.poll_cached_observations(&self.config.cluster.members.iter().collect::<Vec<_>>());
-        let successor = find_required_successor(find_observation(&self.member.name, &peers)?, &peers);
-        successor.inspect_err(|obstacle| report(format!("Warning: {obstacle}."))).ok()?.cloned()
+        let Some(writer) = find_observation(&self.member.name, &peers) else { return Ok(None) };
+        Ok(find_required_successor(writer, &peers).map_err(SwitchoverRefused::SuccessorDiffers)?.cloned())
     }
 
     /// If the member is the writer, waits until the successor has applied its commits. Fails if the successor gets no
@@ -152,6 +156,22 @@ impl ClientDrain<'_> {
             deadline.as_secs()
         )
     }
+}
+
+/// Lets `member` claim the vacant role although its data differs, and waits until it has opened.
+pub fn confirm_writer(config: &MemberConfig, member: &Member) -> Result<()> {
+    let (client, started_at) = (AgentClient::from_config(config), Instant::now());
+    while !fetch_statuses(config, &[member]).iter().any(WriterStatus::is_open) {
+        ensure!(
+            started_at.elapsed() < SWITCHOVER_TIMEOUT,
+            "{} did not become the writer within {} s. Run `galera-ctl status`",
+            member.name,
+            SWITCHOVER_TIMEOUT.as_secs()
+        );
+        client.send_command(member, routes::WRITER_CONFIRMATION, &())?;
+        sleep(POLL_INTERVAL);
+    }
+    Ok(())
 }
 
 /// Returns whether the agent of `member` reports that its server may accept writes.

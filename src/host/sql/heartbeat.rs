@@ -18,6 +18,18 @@ pub fn commit_marker_transaction(connection: &mut Conn) -> mysql::Result<()> {
     connection.query_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
 }
 
+/// Commits a row together with its deletion, which leaves nothing behind if the commit is not replicated. Returns `false`
+/// without a commit if the server is read-only. After an error, the connection must be closed.
+pub fn commit_without_effect(connection: &mut Conn) -> mysql::Result<bool> {
+    let table = format!("{HEARTBEAT_DATABASE}.heartbeat");
+    connection.query_drop("START TRANSACTION")?;
+    connection.query_drop(format!("INSERT INTO {table} (id, token) VALUES (3, '')"))?;
+    connection.query_drop(format!("DELETE FROM {table} WHERE id = 3"))?;
+    let is_writable = connection.query_first("SELECT @@read_only")? == Some(false);
+    connection.query_drop(if is_writable { "COMMIT" } else { "ROLLBACK" })?;
+    Ok(is_writable)
+}
+
 /// Reads the heartbeat token, after waiting for this member to apply all earlier cluster commits.
 pub fn read_heartbeat_token(connection: &mut Conn) -> mysql::Result<Option<String>> {
     connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;

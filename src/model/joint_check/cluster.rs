@@ -440,6 +440,7 @@ impl SimCluster {
             members: &self.polled,
             stall: member.stall.as_ref(),
             drain_request: member.drain_request.as_ref(),
+            is_confirmed: false,
             proxy_contact: proxy_contact(member.contact.0, self.now - member.contact.1),
             time_since_login: member
                 .fault

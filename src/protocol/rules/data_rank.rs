@@ -1,13 +1,14 @@
-//! Ranks members by how far their data can be trusted. The choice of donor, backup source and writer uses
-//! this rank.
+//! Ranks members by how far their data can be trusted. A member that differs becomes the writer, the donor of an SST or
+//! the source of a backup only if an operator confirms that.
 //!
 //! Rows are judged by the majority. Definitions are judged by their reference, the member that was the writer when they
 //! came to differ: the application has written for that member's tables, which the majority may never have had.
+//! Where there is no majority or no reference, the writer's copy counts, because the application reads that one.
 
 use serde::{Deserialize, Serialize};
 
 use super::health::{HealthPolicy, is_healthy_and_unimpaired};
-use crate::types::consistency::{ConsistencyStatus, Difference};
+use crate::types::consistency::{Difference, DifferenceKind};
 use crate::types::observation::Observation;
 use crate::types::writer::ProxyContact;
 
@@ -28,14 +29,15 @@ pub enum DataRank {
 
 /// Returns how a member's data compares with that of the other members, according to its own agent.
 pub fn data_rank(observation: &Observation) -> DataRank {
-    rank_in_status(&observation.consistency, &observation.member.name)
+    rank_beside_writer(observation, observation.writer.as_ref().and_then(|status| status.holder.as_deref()))
 }
 
-/// Like [`data_rank`], for the `status` that the agent of `member` has persisted.
-pub fn rank_in_status(status: &ConsistencyStatus, member: &str) -> DataRank {
-    let rank_for = |difference: &Difference| match difference.reference.as_deref() {
-        Some(reference) if difference.has_other_columns(member, reference) => DataRank::OtherColumns,
-        Some(reference) if difference.separates(member, reference) => DataRank::Differs,
+fn rank_beside_writer(observation: &Observation, writer: Option<&str>) -> DataRank {
+    let (status, member) = (&observation.consistency, observation.member.name.as_str());
+    let rank_for = |difference: &Difference| match (difference.kind, difference.reference.as_deref().or(writer)) {
+        (DifferenceKind::Definition, Some(it)) if difference.has_other_columns(member, it) => DataRank::OtherColumns,
+        (DifferenceKind::Definition, Some(it)) if difference.separates(member, it) => DataRank::Differs,
+        (DifferenceKind::Rows, _) if difference.majority().is_none() && writer == Some(member) => DataRank::Agrees,
         _ if difference.has_rows_outside_majority(member) => DataRank::Differs,
         _ => DataRank::Agrees,
     };
@@ -43,6 +45,12 @@ pub fn rank_in_status(status: &ConsistencyStatus, member: &str) -> DataRank {
         true => DataRank::AccountsLost,
         false => status.differences.iter().map(rank_for).max().unwrap_or(DataRank::Agrees),
     }
+}
+
+/// Returns whether `successor` needs an operator's confirmation to follow `last_writer` in the role. The last writer
+/// itself needs none, because it has what the application has seen.
+pub fn differs_as_successor(successor: &Observation, last_writer: Option<&str>) -> bool {
+    last_writer != Some(&successor.member.name) && rank_beside_writer(successor, last_writer) != DataRank::Agrees
 }
 
 /// Returns whether `peer` can serve the clients in place of a member with the worse `rank`, which then refuses them.
@@ -69,7 +77,7 @@ mod tests {
         let rows = [
             (columns(Some(0)), [Agrees, OtherColumns, OtherColumns], "the reference is the minority"),
             (columns(Some(1)), [OtherColumns, Agrees, Agrees], "the reference is in the majority"),
-            (columns(None), [Agrees; 3], "the reference is unknown"),
+            (columns(None), [OtherColumns, Agrees, Agrees], "the writer stands in for an unknown reference"),
             (column_difference(&[&[1], &[2]], Some(0)), [Agrees; 3], "the reference was not compared"),
             (column_difference(&[&[0], &[1]], Some(0)), [Agrees, OtherColumns, Agrees], "a member was not compared"),
             (with_table(&["mysql/0", "mysql/1", "mysql/2"]), [Agrees, Differs, Differs], "another index"),
@@ -78,6 +86,25 @@ mod tests {
         ];
         check_all_rows(rows, |(difference, expected, case)| {
             assert_eq!(members_with_difference(2, &difference).each_ref().map(data_rank), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn only_the_last_writer_may_follow_itself_while_it_differs() {
+        let columns = |reference| column_difference(&[&[1, 2], &[0]], reference);
+        let rows_of = |groups| Difference { kind: DifferenceKind::Rows, ..column_difference(groups, None) };
+        let rows = [
+            (columns(Some(0)), Some("mysql/0"), [false, true, true], "the writer is the reference"),
+            (columns(Some(0)), Some("mysql/1"), [false, false, true], "an operator has chosen another writer"),
+            (columns(None), Some("mysql/0"), [false, true, true], "the reference is unknown"),
+            (columns(None), Some("mysql/1"), [true, false, false], "it is unknown, and the majority has the writer"),
+            (columns(None), None, [false; 3], "there has been no writer"),
+            (rows_of(&[&[1, 2], &[0]]), Some("mysql/0"), [false; 3], "the writer has other rows"),
+            (rows_of(&[&[0], &[1], &[2]]), Some("mysql/0"), [false, true, true], "there is no majority"),
+        ];
+        check_all_rows(rows, |(difference, last_writer, expected, case)| {
+            let members = members_with_difference(0, &difference);
+            assert_eq!(members.each_ref().map(|o| differs_as_successor(o, last_writer)), expected, "{case}");
         });
     }
 

@@ -10,6 +10,7 @@
 
 use std::fmt;
 
+use galera::position::Position;
 use galera::release_series::ReleaseSeries;
 use galera::sst_log::SstRole;
 use galera::wsrep::WsrepLocalState;
@@ -97,6 +98,26 @@ pub fn select_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus])
         DonorSelection::Only(names) => DonorSelection::Only(ordered(names)),
         other => other,
     }
+}
+
+/// Returns the members among which `selection` lets Galera choose, if all of them differ and a joiner at `position`
+/// needs an SST. An IST is harmless, because it passes on write sets as they were replicated.
+pub fn find_only_differing_donors(
+    selection: &DonorSelection,
+    position: Option<Position>,
+    peers: &[PeerStatus],
+) -> Option<Vec<String>> {
+    let mut donors = partition_by_newer_series(None, peers).1;
+    donors.retain(|o| !matches!(selection, DonorSelection::Only(names) if !names.contains(&o.member.name)));
+    donors.retain(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.local_state != WsrepLocalState::Joining));
+    let can_send_ist = |donor: &&Observation| {
+        donor.wsrep.as_ref().zip(position).is_some_and(|(wsrep, position)| {
+            let is_cached = wsrep.local_cached_downto.is_some_and(|oldest| oldest <= position.seqno() + 1);
+            is_cached || wsrep.last_committed == Some(position.seqno())
+        })
+    };
+    let is_harmless = donors.iter().any(|o| data_rank(o) == DataRank::Agrees) || donors.iter().all(can_send_ist);
+    (!is_harmless).then(|| donors.iter().map(|o| o.member.name.clone()).collect())
 }
 
 /// Returns the reasons to try another donor first, the weightiest first: the member caused its last transfer to fail,
@@ -206,6 +227,23 @@ mod tests {
     use crate::types::observation::SupervisorPollResult;
     use crate::types::stall::{StallCause, WriteStall};
     use crate::types::writer::{WriterPhase, WriterStatus};
+
+    #[test]
+    fn differing_member_sends_an_ist_but_no_sst() {
+        let member = |n| primary_member(n, 9, &[0, 1]).with_wsrep(|wsrep| wsrep.local_cached_downto = Some(7));
+        let rows = [
+            (true, None, true, "the joiner is empty"),
+            (true, Some(5), true, "the gcache lacks a commit"),
+            (true, Some(6), false, "the gcache has all that the joiner lacks"),
+            (false, None, false, "the other donor agrees"),
+        ];
+        check_all_rows(rows, |(does_second_differ, seqno, must_wait, case)| {
+            let second = if does_second_differ { member(1).differing() } else { member(1) };
+            let peers = [reachable(member(0).differing()), reachable(second)];
+            let donors = find_only_differing_donors(&select_donors(None, &peers), seqno.map(position_at), &peers);
+            assert_eq!(donors.is_some(), must_wait, "{case}");
+        });
+    }
 
     #[test]
     fn writer_donates_only_after_the_standby_has_failed() {

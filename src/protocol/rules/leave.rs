@@ -7,8 +7,9 @@
 //! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
 //! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards. This
 //!    includes `bosh stop --hard`, which looks the same to the hooks as `bosh recreate`.
-//! 4. **Columns.** The writer is not restarted or deleted if only members with [`OtherColumns`] could take over. A plain
-//!    `bosh stop` or `bosh restart` is allowed, because the hooks cannot tell whether the whole deployment is stopping.
+//! 4. **Data.** The writer is not restarted or deleted if only members that differ could take over. A plain `bosh stop` or
+//!    `bosh restart` is allowed, because the hooks cannot tell whether the whole deployment is stopping. No member then
+//!    takes over.
 //!
 //! None applies if the whole deployment is being deleted, or if only one member is configured.
 //!
@@ -53,7 +54,7 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use super::full_disks::may_stop_for_larger_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::primary_component::{PrimaryComponents, find_primary_components};
-use super::switchover::{OtherColumns, find_required_successor};
+use super::switchover::{SuccessorDiffers, find_required_successor};
 use crate::format::format_names;
 use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
@@ -147,8 +148,8 @@ pub enum LeaveRefused {
     /// All other members were deleted, but an arbitrator still votes. Galera would not mark this member as the last to
     /// leave, so it could not bootstrap afterwards.
     OnlyArbitratorRemains,
-    /// The member is the writer, and every possible successor has other columns.
-    OtherColumns(OtherColumns),
+    /// The member is the writer, and every possible successor differs.
+    SuccessorDiffers(SuccessorDiffers),
 }
 
 impl LeaveRefused {
@@ -160,7 +161,7 @@ impl LeaveRefused {
             LeaveRefused::OnlyCopy { .. }
             | LeaveRefused::WouldNotRestart(_)
             | LeaveRefused::OnlyArbitratorRemains
-            | LeaveRefused::OtherColumns(_) => false,
+            | LeaveRefused::SuccessorDiffers(_) => false,
         }
     }
 }
@@ -186,8 +187,8 @@ impl fmt::Display for LeaveRefused {
                 "it is the last serving member, and after a restart it would wait for the stopped members ({})",
                 format_names(stopped)
             ),
-            LeaveRefused::OtherColumns(obstacle) => {
-                write!(f, "it is the writer, and no other member has the right columns: {obstacle}")
+            LeaveRefused::SuccessorDiffers(obstacle) => {
+                write!(f, "it is the writer, and no other member has the same data: {obstacle}")
             }
             LeaveRefused::OnlyArbitratorRemains => f.write_str(
                 "it is the only remaining member, and could not bootstrap again if it stopped before the arbitrator",
@@ -395,7 +396,7 @@ pub fn check_leave(
         return Err(LeaveRefused::PeerLeavesFirst(peer.member.name.clone()));
     }
     if intent.restarts || intent.instance_deleted {
-        find_required_successor(own, peers).map_err(LeaveRefused::OtherColumns)?;
+        find_required_successor(own, peers).map_err(LeaveRefused::SuccessorDiffers)?;
     }
     Ok(LeaveAllowed::PeersServing(others.serving))
 }
@@ -1189,7 +1190,7 @@ mod tests {
             let own = if in_maintenance { own.in_maintenance() } else { own };
             let refusal = check_leave(&own, &others.map(reachable), intent).err();
             assert_eq!(
-                refusal.map(|it| matches!(it, LeaveRefused::OtherColumns(_))),
+                refusal.map(|it| matches!(it, LeaveRefused::SuccessorDiffers(_))),
                 (!may_leave).then_some(true),
                 "{case}"
             );

@@ -26,7 +26,7 @@
 //!
 //! Rules for client traffic: [`health`], [`switchover`].
 //!
-//! Members whose data differs: [`data_rank`], [`repair`].
+//! Members whose data differs: [`commit_proof`], [`data_rank`], [`repair`].
 //!
 //! Disk space: [`disk_reserve`], [`full_disks`], [`binlog_limit`].
 //!
@@ -35,6 +35,7 @@
 pub mod arbitrator;
 pub mod binlog_limit;
 pub mod bootstrap;
+pub mod commit_proof;
 pub mod data_rank;
 pub mod disk_reserve;
 pub mod donor_selection;

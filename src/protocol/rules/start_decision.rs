@@ -38,7 +38,9 @@ use galera::release_series::ReleaseSeries;
 
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
-use super::donor_selection::{BlockedDonors, DonorSelection, select_donors, series_required_by_donors};
+use super::donor_selection::{
+    BlockedDonors, DonorSelection, find_only_differing_donors, select_donors, series_required_by_donors,
+};
 use super::failed_ddl::{AbandonedVote, find_abandoned_vote, has_missed_vote_result};
 use super::full_disks::find_donors_blocked_by_full_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
@@ -122,6 +124,8 @@ pub enum WaitReason {
     /// Every possible donor runs this MariaDB series, which is newer than the joiner's.
     DonorsOnNewerSeries(ReleaseSeries),
     DonorsBlocked(BlockedDonors),
+    /// An SST could come only from these members, whose data is known to differ.
+    DonorsDiffer(Vec<String>),
     /// An unfinished repair allows only one donor, which cannot send an SST now.
     RepairSourceUnusable(RepairSourceUnusable),
     /// Every possible donor is blocked by its full disk. See [`super::full_disks`].
@@ -270,6 +274,12 @@ impl fmt::Display for WaitReason {
                  Deploy MariaDB {series} to this member too"
             ),
             WaitReason::DonorsBlocked(blocked) => blocked.fmt(f),
+            WaitReason::DonorsDiffer(members) => write!(
+                f,
+                "this member needs an SST, but the data of {} is known to differ. Start a member that has the correct \
+                 data, or confirm a donor with `galera-ctl repair --from MEMBER` on this VM",
+                format_names(members)
+            ),
             WaitReason::RepairSourceUnusable(reason) => write!(
                 f,
                 "{reason}. If that does not change, run `galera-ctl repair` with another source or with `--cancel`"
@@ -326,7 +336,7 @@ pub fn decide_start(
 }
 
 /// Returns a reason to wait if no member of the primary component can be this member's donor.
-fn donor_wait_reason(own: &Observation, others: &[PeerStatus]) -> Option<WaitReason> {
+fn donor_wait_reason(own: &Observation, allowed: &JoinAllowed, others: &[PeerStatus]) -> Option<WaitReason> {
     if let Some(source) = &own.member_state.join.repair_source {
         return check_repair_source(own, others, source).err().map(WaitReason::RepairSourceUnusable);
     }
@@ -334,7 +344,10 @@ fn donor_wait_reason(own: &Observation, others: &[PeerStatus]) -> Option<WaitRea
     match (series_required_by_donors(series, others), select_donors(series, others)) {
         (Some(required), _) => Some(WaitReason::DonorsOnNewerSeries(required)),
         (None, DonorSelection::AllBlocked(blocked)) => Some(WaitReason::DonorsBlocked(blocked)),
-        (None, _) => None,
+        (None, selection) => {
+            let position = if let JoinAllowed::Behind { position } = allowed { Some(*position) } else { None };
+            find_only_differing_donors(&selection, position, others).map(WaitReason::DonorsDiffer)
+        }
     }
 }
 
@@ -368,7 +381,7 @@ fn decide_start_ignoring_maintenance(
                 Ok(JoinAllowed::Behind { position }) if primary.would_skip_cert_index(position) => {
                     StartDecision::Wait(WaitReason::NoCertIndex(primary.members))
                 }
-                Ok(reason) => match donor_wait_reason(own, others) {
+                Ok(reason) => match donor_wait_reason(own, &reason, others) {
                     Some(wait) => StartDecision::Wait(wait),
                     None => StartDecision::Join {
                         reason,

@@ -1,11 +1,10 @@
 //! Rules for planned moves of the writer role: whether a member can take over, and which one should.
 
 use std::cmp::Reverse;
-use std::fmt;
 
 use galera::wsrep::WsrepStatus;
 
-use super::data_rank::{DataRank, data_rank};
+use super::data_rank::{DataRank, data_rank, differs_as_successor};
 use super::health::{HealthPolicy, HealthState, evaluate_health, is_healthy_and_unimpaired};
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::cluster_topology::Member;
@@ -22,8 +21,13 @@ pub enum SwitchoverRefused {
     /// No other member can take over the clients of the named member.
     #[error("no other member can take the clients of {0}")]
     LastWriter(String),
-    #[error("no other member has the right columns: {0}. {remedy}", remedy = OtherColumns::REMEDY)]
-    OtherColumns(OtherColumns),
+    #[error("no other member has the same data: {0}. {remedy}", remedy = SuccessorDiffers::REMEDY)]
+    SuccessorDiffers(SuccessorDiffers),
+    #[error(
+        "{1}. Applications would read its version, and their writes could damage the other. If that version is the \
+         correct one, run `galera-ctl switchover {0} --accept-differences`"
+    )]
+    Unconfirmed(String, SuccessorDiffers),
     #[error("there are two primary components")]
     SplitBrain,
     #[error("{0} is not a member of this cluster")]
@@ -38,70 +42,63 @@ pub enum SwitchoverRefused {
     NoWriter,
 }
 
-/// A table for which a member would give the application wrong rows, or none, if it became the writer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OtherColumns {
-    table: String,
-    pub member: String,
-    /// The reference of the difference or, if that is unknown, the writer.
-    baseline: String,
-    /// False if the columns differ between other members, and this one may have either, because it was joining or down.
-    is_compared: bool,
+/// Why a member could give the application wrong rows, or none, if it became the writer.
+#[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]
+pub enum SuccessorDiffers {
+    /// {table} is missing or has other columns on {member} than on {baseline}
+    OtherColumns {
+        table: String,
+        member: String,
+        /// The reference of the difference or, if that is unknown, the writer.
+        baseline: String,
+    },
+    /// {table} differs between members, and has not been compared on {member} yet
+    NotCompared { table: String, member: String },
+    /// the data of {0} differs from that of other members
+    OtherData(String),
 }
 
-impl fmt::Display for OtherColumns {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let OtherColumns { table, member, baseline, is_compared } = self;
-        match is_compared {
-            true => write!(f, "{table} is missing or has other columns on {member} than on {baseline}"),
-            false => write!(f, "{table} differs between members, and has not been compared on {member} yet"),
-        }
-    }
-}
+impl SuccessorDiffers {
+    pub const REMEDY: &str = "Decide which side is correct, and use `galera-ctl repair` on the other: see `galera-ctl \
+                              runbook MembersDiffer`. Then try again";
 
-impl OtherColumns {
-    pub const REMEDY: &str = "Stop the writes to that table, decide which side is correct, and use `galera-ctl repair` \
-                              on the other: see `galera-ctl runbook MembersDiffer`. Then try again";
-
-    /// Returns such a table of `successor`, if it or the `writer` knows of one.
-    pub fn find(successor: &Observation, writer: &Observation) -> Option<OtherColumns> {
+    /// Returns such a reason for `successor`, if it or the `writer` knows of one.
+    pub fn find(successor: &Observation, writer: &Observation) -> Option<SuccessorDiffers> {
         let member = &successor.member.name;
         let differences = || writer.consistency.differences.iter().chain(&successor.consistency.differences);
-        differences().find_map(|difference| {
+        let in_columns = differences().find_map(|difference| {
             let baseline = difference.reference.as_ref().unwrap_or(&writer.member.name);
             let is_same_definition = |it: &&Difference| (it.kind, &it.object) == (difference.kind, &difference.object);
-            let is_compared =
-                differences().filter(is_same_definition).any(|it| it.members().any(|name| name == member));
-            let is_obstacle = match is_compared {
-                true => difference.has_other_columns(member, baseline),
-                false => difference.members().any(|other| difference.has_other_columns(other, baseline)),
-            };
-            is_obstacle.then(|| OtherColumns {
-                // Clients choose the names of tables, so one could contain terminal escape sequences.
-                table: difference.object.replace(char::is_control, "?"),
-                member: member.clone(),
-                baseline: baseline.clone(),
-                is_compared,
-            })
-        })
+            // Clients choose the names of tables, so one could contain terminal escape sequences.
+            let table = difference.object.replace(char::is_control, "?");
+            if differences().filter(is_same_definition).any(|it| it.members().any(|name| name == member)) {
+                let obstacle = Self::OtherColumns { table, member: member.clone(), baseline: baseline.clone() };
+                difference.has_other_columns(member, baseline).then_some(obstacle)
+            } else {
+                let columns_differ = difference.members().any(|other| difference.has_other_columns(other, baseline));
+                columns_differ.then(|| Self::NotCompared { table, member: member.clone() })
+            }
+        });
+        let differs = differs_as_successor(successor, Some(&writer.member.name));
+        in_columns.or_else(|| differs.then(|| Self::OtherData(member.clone())))
     }
 }
 
-/// Keeps a planned handover of `writer` from the members with [`OtherColumns`]. Returns the successor that must be named
+/// Keeps a planned handover of `writer` from the members that differ. Returns the successor that must be named
 /// for that; `None` if any will do. Fails if only such members could take over.
 pub fn find_required_successor<'a>(
     writer: &Observation,
     peers: &'a [PeerStatus],
-) -> Result<Option<&'a Member>, OtherColumns> {
+) -> Result<Option<&'a Member>, SuccessorDiffers> {
     let policy = HealthPolicy { available_when_donor: true, ..STRICT_HEALTH_POLICY };
     let others = peers.iter().filter(|peer| writer.is_writer() && peer.member.name != writer.member.name);
     let observed = others.filter_map(|peer| Some((&peer.member, peer.observation()?)));
     // A member that is out of rotation, or impaired, takes over only if no other can.
     let serving = observed.filter(|(_, o)| o.wsrep.as_ref().is_some_and(WsrepStatus::can_serve_clients));
-    let Some(obstacle) = serving.clone().find_map(|(_, o)| OtherColumns::find(o, writer)) else { return Ok(None) };
+    let Some(obstacle) = serving.clone().find_map(|(_, o)| SuccessorDiffers::find(o, writer)) else { return Ok(None) };
     let suitable =
-        serving.filter(|(_, o)| is_healthy_and_unimpaired(o, policy) && OtherColumns::find(o, writer).is_none());
-    suitable.min_by_key(|(_, o)| data_rank(o)).map(|(member, _)| Some(member)).ok_or(obstacle)
+        serving.filter(|(_, o)| is_healthy_and_unimpaired(o, policy) && SuccessorDiffers::find(o, writer).is_none());
+    suitable.map(|(member, _)| Some(member)).next().ok_or(obstacle)
 }
 
 /// Returns the observation of the member called `name`, if it is reachable.
@@ -138,14 +135,14 @@ pub fn most_advanced_successor(candidates: &[PeerStatus]) -> Option<(&Member, u6
 }
 
 /// Returns the first healthy, unimpaired member with the best data rank, other than `current_writer`. Fails in a split
-/// brain, if there is none, or if the role would move to a member with [`OtherColumns`].
+/// brain, if there is none, or if the role would move to a member that differs.
 pub fn choose_switchover_target<'a>(
     current_writer: &str,
     peers: &'a [PeerStatus],
 ) -> Result<&'a Member, SwitchoverRefused> {
     check_no_split_brain(peers)?;
     if let Some(writer) = find_observation(current_writer, peers)
-        && let Some(successor) = find_required_successor(writer, peers).map_err(SwitchoverRefused::OtherColumns)?
+        && let Some(successor) = find_required_successor(writer, peers).map_err(SwitchoverRefused::SuccessorDiffers)?
     {
         return Ok(successor);
     }
@@ -161,37 +158,34 @@ pub fn choose_switchover_target<'a>(
         .ok_or_else(|| SwitchoverRefused::LastWriter(current_writer.to_owned()))
 }
 
-/// Returns the member called `name` if it can take over clients: it is reachable and healthy, no serving member has
-/// better rows or accounts, and there is no split brain. The operator may choose a member with other definitions.
-pub fn check_switchover_target<'a>(name: &str, peers: &'a [PeerStatus]) -> Result<&'a Member, SwitchoverRefused> {
+/// Returns the member called `name` if it can take over clients: it is reachable and healthy, and there is no split
+/// brain. If it differs, the operator must have confirmed that, and it must have its accounts.
+pub fn check_switchover_target<'a>(
+    name: &str,
+    is_confirmed: bool,
+    peers: &'a [PeerStatus],
+) -> Result<&'a Member, SwitchoverRefused> {
     check_no_split_brain(peers)?;
     let peer = peers
         .iter()
         .find(|peer| peer.member.name == name)
         .ok_or_else(|| SwitchoverRefused::UnknownMember(name.to_owned()))?;
-    let target_health = evaluate_health(
-        peer.observation().ok_or_else(|| SwitchoverRefused::Unreachable(name.to_owned()))?,
-        STRICT_HEALTH_POLICY,
-    );
-    let is_better = |o: &Observation| {
-        Some(rank_without_definitions(o)) < peer.observation().map(rank_without_definitions)
-            && is_healthy_and_unimpaired(o, STRICT_HEALTH_POLICY)
-    };
-    if target_health.healthy && peers.iter().filter_map(PeerStatus::observation).any(is_better) {
-        Err(SwitchoverRefused::Unhealthy(name.to_owned(), HealthState::Diverged))
-    } else if target_health.healthy {
-        Ok(&peer.member)
-    } else {
-        Err(SwitchoverRefused::Unhealthy(name.to_owned(), target_health.state))
+    let target = peer.observation().ok_or_else(|| SwitchoverRefused::Unreachable(name.to_owned()))?;
+    let health = evaluate_health(target, STRICT_HEALTH_POLICY);
+    if !health.healthy {
+        return Err(SwitchoverRefused::Unhealthy(name.to_owned(), health.state));
     }
-}
-
-fn rank_without_definitions(observation: &Observation) -> DataRank {
-    let has_other_rows = |difference: &Difference| difference.has_rows_outside_majority(&observation.member.name);
-    match data_rank(observation) {
-        DataRank::AccountsLost => DataRank::AccountsLost,
-        _ if observation.consistency.differences.iter().any(has_other_rows) => DataRank::Differs,
-        _ => DataRank::Agrees,
+    let obstacle = match current_writer(peers).and_then(|writer| find_observation(&writer.name, peers)) {
+        Some(writer) if writer.member.name == name => None,
+        Some(writer) => SuccessorDiffers::find(target, writer),
+        None => (data_rank(target) != DataRank::Agrees).then(|| SuccessorDiffers::OtherData(name.to_owned())),
+    };
+    match obstacle {
+        Some(_) if data_rank(target) == DataRank::AccountsLost => {
+            Err(SwitchoverRefused::Unhealthy(name.to_owned(), HealthState::Diverged))
+        }
+        Some(obstacle) if !is_confirmed => Err(SwitchoverRefused::Unconfirmed(name.to_owned(), obstacle)),
+        _ => Ok(&peer.member),
     }
 }
 
@@ -223,23 +217,26 @@ mod tests {
     }
 
     #[test]
-    fn switchover_avoids_a_differing_member() {
-        let differing = |n| reachable(primary_member(n, 9, &[0, 1, 2]).differing());
-        let without_accounts = primary_member(1, 9, &[0, 1, 2]).with(|o| o.consistency.admin_account_missing = true);
+    fn switchover_to_a_differing_member_needs_a_confirmation() {
+        let member = |n| primary_member(n, 9, &[0, 1, 2]).with(|o| o.writer = Some(writer_status(n, Some(0))));
+        let (agreeing, differing) = (|n| reachable(member(n)), |n| reachable(member(n).differing()));
+        let without_accounts = member(1).with(|o| o.consistency.admin_account_missing = true);
         let rows = [
-            ([healthy_peer(0), differing(1), healthy_peer(2)], 2, false),
-            ([healthy_peer(0), differing(1), unreachable_peer(2)], 1, false),
-            ([differing(0), differing(1), differing(2)], 1, true),
-            ([healthy_peer(0), reachable(without_accounts), healthy_peer(2)], 2, false),
+            ([agreeing(0), agreeing(1), differing(2)], Some(1), [true, true]),
+            ([agreeing(0), differing(1), agreeing(2)], Some(2), [false, true]),
+            ([agreeing(0), differing(1), unreachable_peer(2)], None, [false, true]),
+            ([differing(0), differing(1), differing(2)], None, [false, true]),
+            ([agreeing(0), reachable(without_accounts), agreeing(2)], Some(2), [false, false]),
         ];
         check_all_rows(rows, |(peers, chosen, can_be_named)| {
-            assert_eq!(choose_switchover_target("mysql/0", &peers).map(|m| m.index), Ok(chosen));
-            assert_eq!(check_switchover_target("mysql/1", &peers).is_ok(), can_be_named);
+            assert_eq!(choose_switchover_target("mysql/0", &peers).map(|m| m.index).ok(), chosen);
+            let is_allowed = |is_confirmed| check_switchover_target("mysql/1", is_confirmed, &peers).is_ok();
+            assert_eq!([false, true].map(is_allowed), can_be_named);
         });
     }
 
     #[test]
-    fn role_moves_to_other_columns_only_if_the_member_is_named() {
+    fn role_moves_to_other_definitions_only_if_the_member_is_confirmed() {
         let other_index = Difference { column_groups: Vec::new(), ..column_difference(&[&[1, 2], &[0]], Some(0)) };
         let rows = [
             (0, column_difference(&[&[1, 2], &[0]], Some(0)), None, "only the writer has the right columns"),
@@ -247,15 +244,15 @@ mod tests {
             (0, column_difference(&[&[0, 1], &[2]], Some(2)), Some(2), "the reference has lost the role in a failover"),
             (0, column_difference(&[&[0, 2], &[1]], None), Some(2), "without a reference, the writer's columns count"),
             (0, column_difference(&[&[1, 2], &[0]], None), None, "without a reference, and only the writer has them"),
-            (0, other_index, Some(1), "the columns are equal"),
+            (0, other_index, None, "only an index differs"),
             (1, column_difference(&[&[1, 2], &[0]], Some(0)), Some(1), "mysql/0 has no role to hand over"),
         ];
         check_all_rows(rows, |(writer, difference, expected, case)| {
             let peers = members_with_difference(writer, &difference).map(reachable);
             let chosen = choose_switchover_target("mysql/0", &peers).map(|member| member.index);
             assert_eq!(chosen.clone().ok(), expected, "{case}");
-            assert!(matches!(chosen, Ok(_) | Err(SwitchoverRefused::OtherColumns(_))), "{case}");
-            assert!(check_switchover_target("mysql/1", &peers).is_ok(), "{case}");
+            assert!(matches!(chosen, Ok(_) | Err(SwitchoverRefused::SuccessorDiffers(_))), "{case}");
+            assert!(check_switchover_target("mysql/1", true, &peers).is_ok(), "{case}");
         });
     }
 
@@ -338,7 +335,7 @@ mod tests {
             ("mysql/3", Err(SwitchoverRefused::UnknownMember("mysql/3".into()))),
         ];
         check_all_rows(rows, |(name, expected)| {
-            assert_eq!(check_switchover_target(name, &peers).map(|m| m.index), expected)
+            assert_eq!(check_switchover_target(name, false, &peers).map(|m| m.index), expected)
         });
     }
 

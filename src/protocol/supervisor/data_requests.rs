@@ -71,7 +71,7 @@ impl Supervisor {
 
     pub(super) fn plan_repair_cancellation(&self) -> RequestPlan {
         let message = match self.member_state.join.repair_source {
-            Some(_) => "The repair is canceled. The next SST can come from any member.",
+            Some(_) => "The repair is canceled. The next SST can come from any member that does not differ.",
             None => "No repair is in progress on this member.",
         };
         reply_after(self.transitions().update_state(|state| state.set_repair_source(None)), ControlReply::done(message))

@@ -23,7 +23,9 @@ pub(super) fn wait_level(wait: &WaitReason) -> LogLevel {
         WaitReason::SplitBrain(_) | WaitReason::DonorsOnNewerSeries(_) | WaitReason::DonorDisksFull(_) => {
             LogLevel::Error
         }
-        WaitReason::DonorsBlocked(_) | WaitReason::RepairSourceUnusable(_) => LogLevel::Warn,
+        WaitReason::DonorsBlocked(_) | WaitReason::DonorsDiffer(_) | WaitReason::RepairSourceUnusable(_) => {
+            LogLevel::Warn
+        }
         WaitReason::NoPrimary(details) => match details.reason {
             NoPrimaryReason::NeedsOperator(..) => LogLevel::Error,
             NoPrimaryReason::NoProof(..) => LogLevel::Warn,

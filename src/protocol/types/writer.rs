@@ -113,7 +113,7 @@ pub enum ProxyContact {
 /// How well a healthy member suits the writer role. A lower value is better, and earlier fields matter more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Candidacy {
-    /// Whether a member with a better data rank is serving. This member then takes the role only if a switchover names it.
+    /// Whether the member's data is known to differ. It then takes the role only if a switchover names it.
     pub is_outranked: bool,
     /// Whether a switchover, restart or BOSH drain is moving clients away from the member.
     pub is_draining: bool,

@@ -1,7 +1,7 @@
 //! The message with which `pre-stop` and drain refuse to stop a member.
 
 use protocol::rules::leave::LeaveRefused;
-use protocol::rules::switchover::OtherColumns;
+use protocol::rules::switchover::SuccessorDiffers;
 use protocol::shell_commands::errand_command;
 
 /// Formats the refusal to let `instance` leave the cluster, with the operator's options.
@@ -22,7 +22,7 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
         LeaveRefused::OnlyArbitratorRemains => {
             "Stop the arbitrator with `bosh stop --no-converge`, try again, and then start the arbitrator"
         }
-        LeaveRefused::OtherColumns(_) => OtherColumns::REMEDY,
+        LeaveRefused::SuccessorDiffers(_) => SuccessorDiffers::REMEDY,
         LeaveRefused::JoinerVoteNeeded(_) | LeaveRefused::PeerLeavesFirst(_) => {
             &format!("Fix that first ({}), and try again", errand_command("diagnose", instance))
         }

@@ -4,6 +4,7 @@ mod record;
 mod sampling;
 mod sessions;
 
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -18,6 +19,9 @@ use protocol::rules::writer::grace::OpenTransaction;
 use protocol::types::observation::SqlProbe;
 use protocol::types::server_process::ProcessId;
 
+pub(crate) use self::record::ClaimOutcome;
+pub use self::record::store_read_only_mode;
+
 /// A claim waits for flow control and schema changes, like any commit.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a thread that uses a gate counts as hung. A statement that times out ends the work of its round.
@@ -31,6 +35,8 @@ pub(crate) struct ServerGate {
     connection: Conn,
     process: ProcessId,
     datadir: DataDir,
+    /// A read of the data directory that has not ended yet. Its result is whether DDL is in progress.
+    pending_disk_read: Option<Receiver<bool>>,
     admin_user: String,
     single_writer: bool,
     manages_events: bool,
@@ -58,6 +64,7 @@ impl ServerGate {
             connection,
             process: process.process_id(),
             datadir: DataDir::new(&server.data_dir),
+            pending_disk_read: None,
             admin_user: server.admin_user.clone(),
             single_writer: config.single_writer,
             manages_events: config.event_scheduler,

@@ -1,4 +1,4 @@
-//! Reads the writer record, and claims the role in it.
+//! Reads and changes the writer record.
 
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,7 @@ use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
 
 use super::sessions::KILL_POLL_INTERVAL;
 use super::{ServerGate, server_error_code};
+use crate::commit_proof::count_write_sets;
 
 /// Galera's error for a statement on a server that is outside the primary component, or rejects queries.
 const ER_UNKNOWN_COM_ERROR: u16 = 1047;
@@ -27,6 +28,26 @@ const RECORD_VERSION: u32 = 1;
 const VIEW_QUERY: &str = "SELECT m.node_name, m.node_uuid, w.term, w.member, w.node_uuid, w.version, w.written_by, \
     w.is_read_only FROM mysql.wsrep_cluster_members m LEFT JOIN mariadb_galera.writer w ON w.id = 1 \
     WHERE m.node_incoming_address <> ''";
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ClaimOutcome {
+    Replicated,
+    /// Only this server has the claim, and must not open.
+    NotReplicated,
+}
+
+/// Stores in the writer record whether applications may only read.
+pub fn store_read_only_mode(config: &MemberConfig, is_on: bool) -> Result<()> {
+    let gate = ServerGate::connect(config)?;
+    let mut gate = gate.with_context(|| format!("mariadbd on {} accepts no connections", config.instance))?;
+    gate.execute("SET SESSION wsrep_sync_wait = 3")?;
+    // Without `wsrep_on`, the change would not be replicated.
+    let update = format!("UPDATE mariadb_galera.writer SET is_read_only = {is_on} WHERE id = 1 AND @@wsrep_on");
+    gate.change_record(&update, config)?;
+    let stored: Vec<bool> = gate.query("SELECT is_read_only FROM mariadb_galera.writer WHERE id = 1")?;
+    ensure!(stored == [is_on], "this member has no current writer record");
+    Ok(())
+}
 
 impl ServerGate {
     /// Reads the record as far as this server has applied it, and creates its table if that is missing. Returns `None`
@@ -61,7 +82,7 @@ impl ServerGate {
     }
 
     /// Replaces the record in `view` with the next term, held by this member. Fails if the record has changed.
-    pub(crate) fn claim(&mut self, view: &WriterView, config: &MemberConfig) -> Result<()> {
+    pub(crate) fn claim(&mut self, view: &WriterView, config: &MemberConfig) -> Result<ClaimOutcome> {
         let node = view.node(&config.instance).context("this member is not in its own view")?;
         let (name, uuid, term) = (quote_literal(&node.name), quote_literal(&node.uuid), view.term());
         self.execute("USE mariadb_galera")?;
@@ -76,23 +97,31 @@ impl ServerGate {
                  written_by = '{RELEASE}' WHERE id = 1 AND term = {term} AND @@wsrep_on"
             ),
         };
-        let mut result = self.try_query::<mysql::Row>(&statement);
-        // Any account that can read the record can lock it, also on a read-only server.
-        if result.as_ref().is_err_and(|error| server_error_code(error) == Some(ER_LOCK_WAIT_TIMEOUT)) {
+        let write_sets = self.run(count_write_sets)?;
+        self.change_record(&statement, config).context("could not claim the role")?;
+        ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");
+        let is_replicated = self.run(count_write_sets)? != write_sets;
+        Ok(if is_replicated { ClaimOutcome::Replicated } else { ClaimOutcome::NotReplicated })
+    }
+
+    /// Runs `statement`, and ends the sessions that block it. Any account that can read the record can lock it, also on a
+    /// read-only server. Without `single_writer`, no client waits for the change, so the statement just fails.
+    fn change_record(&mut self, statement: &str, config: &MemberConfig) -> Result<()> {
+        let mut result = self.try_query::<mysql::Row>(statement);
+        let is_blocked = result.as_ref().is_err_and(|error| server_error_code(error) == Some(ER_LOCK_WAIT_TIMEOUT));
+        if is_blocked && self.single_writer {
             let mut other = ServerGate::connect(config)?.context("mariadbd accepts no connections")?;
             // While the statement waits, a client that reconnects queues behind it, and cannot lock the record again.
             result = std::thread::scope(|scope| {
-                let retry = std::thread::Builder::new().spawn_scoped(scope, || self.try_query(&statement))?;
+                let retry = std::thread::Builder::new().spawn_scoped(scope, || self.try_query(statement))?;
                 while !retry.is_finished() {
-                    other.end_application_sessions().context("could not end the sessions that lock the record")?;
+                    other.end_sessions_that_lock_record().context("could not end the sessions that lock the record")?;
                     std::thread::sleep(KILL_POLL_INTERVAL);
                 }
-                retry.join().map_err(|_| anyhow!("the claim ended unexpectedly"))
+                retry.join().map_err(|_| anyhow!("the statement ended unexpectedly"))
             })?;
         }
-        result.map_err(to_readable_error).context("could not claim the role")?;
-        ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");
-        Ok(())
+        result.map(drop).map_err(to_readable_error)
     }
 }
 

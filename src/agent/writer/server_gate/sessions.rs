@@ -1,5 +1,6 @@
 //! Lists and ends the sessions of the local server.
 
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -15,14 +16,14 @@ pub(super) const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// See [`SAMPLE_INTERVAL`](protocol::rules::writer::grace::SAMPLE_INTERVAL).
 const ROLLBACK_CHECK_INTERVAL: Duration = Duration::from_millis(150);
 
-/// Selects sessions, given the name of the local administrator.
-type SessionFilter = fn(&ProcesslistSession, &str) -> bool;
+/// Time after which the disk counts as hung.
+const DISK_READ_TIMEOUT: Duration = Duration::from_millis(250);
 
 impl ServerGate {
     /// Ends the sessions that may hold the lock which blocks a removed server. That includes the administrator's, except
     /// for those with which the release polls the server.
     pub(crate) fn release_locks(mut self) -> Result<()> {
-        let may_hold_lock: SessionFilter = |session, admin| {
+        let may_hold_lock = |session: &ProcesslistSession, admin: &str| {
             session.is_application(admin) || (session.is_local_administrator(admin) && session.seconds >= 5)
         };
         self.without_wsrep(|gate| gate.end_sessions(may_hold_lock))
@@ -33,14 +34,25 @@ impl ServerGate {
         self.without_wsrep(|gate| gate.end_sessions(ProcesslistSession::is_application))
     }
 
+    /// Ends the application sessions that have used the writer record in their transaction, or have locked its table.
+    /// If the server does not list its locks, that can be any.
+    pub(super) fn end_sessions_that_lock_record(&mut self) -> Result<()> {
+        let holders = self.try_query::<u64>(
+            "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO \
+             WHERE TABLE_SCHEMA = 'mariadb_galera' AND TABLE_NAME = 'writer'",
+        );
+        let may_hold_lock = |id| holders.as_ref().map_or(true, |holders| holders.contains(&id));
+        self.without_wsrep(|gate| gate.end_sessions(|it, admin| it.is_application(admin) && may_hold_lock(it.id)))
+    }
+
     /// Kills the sessions that match `filter` now, and waits until none of them can commit. A statement in total
-    /// order finishes first.
+    /// order finishes first. The filter also gets the name of the local administrator.
     ///
     /// A killed session still commits if its write set is waiting to be sent, as it does under flow control. So each
     /// session must have ended or be rolling back. A kill can also be lost. Measured on 10.11.19: of 373 sessions killed
     /// while committing row after row, 64 continued to write. So it is repeated for each session that is not listed as
     /// killed.
-    pub(super) fn end_sessions(&mut self, filter: SessionFilter) -> Result<()> {
+    pub(super) fn end_sessions(&mut self, filter: impl Fn(&ProcesslistSession, &str) -> bool) -> Result<()> {
         let (started_at, mut last_id) = (Instant::now(), u64::MAX);
         let (mut rolling_back, mut rollbacks_checked_at) = (Vec::<u64>::new(), started_at);
         loop {
@@ -80,8 +92,8 @@ impl ServerGate {
         Ok(())
     }
 
-    /// Also returns whether a statement in total order is running. The disk may hang, so it is read only for a session
-    /// that looks like one.
+    /// Also returns whether a statement in total order is running. The disk is read only for a session that looks like
+    /// one.
     pub(super) fn list_sessions(&mut self) -> Result<(Vec<ProcesslistSession>, bool)> {
         let list = |gate: &mut ServerGate| {
             gate.run(sql::show_sessions).map_err(to_readable_error).context("could not list the sessions")
@@ -90,8 +102,25 @@ impl ServerGate {
         if sessions.iter().all(|session| session.may_be_in_total_order(true) == session.may_be_in_total_order(false)) {
             return Ok((sessions, false));
         }
-        let disk = self.datadir.inspect();
+        let is_ddl_in_progress = self.is_ddl_marked_on_disk()?;
         // The statement may have ended before the file was read.
-        Ok((list(self)?, disk.is_ddl_in_progress() || disk.grastate.content().is_none()))
+        Ok((list(self)?, is_ddl_in_progress))
+    }
+
+    /// Returns `false` if the disk hangs or fails. That is safe, because the server refuses to kill a session whose
+    /// statement has been replicated.
+    fn is_ddl_marked_on_disk(&mut self) -> Result<bool> {
+        let read = match self.pending_disk_read.take() {
+            Some(read) => read,
+            None => {
+                let ((result, read), datadir) = (channel(), self.datadir.clone());
+                let inspect = move || result.send(datadir.inspect().is_ddl_in_progress());
+                std::thread::Builder::new().name("ddl-mark".into()).spawn(inspect)?;
+                read
+            }
+        };
+        let result = read.recv_timeout(DISK_READ_TIMEOUT);
+        self.pending_disk_read = (result == Err(RecvTimeoutError::Timeout)).then_some(read);
+        Ok(result == Ok(true))
     }
 }

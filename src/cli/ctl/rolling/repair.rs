@@ -16,7 +16,7 @@ use protocol::format::format_names;
 use protocol::rules::leave::{BoshStopIntent, LeaveRefused, check_leave};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::repair::check_repair_source;
-use protocol::rules::switchover::OtherColumns;
+use protocol::rules::switchover::SuccessorDiffers;
 use protocol::types::cluster_topology::Member;
 use protocol::types::consistency::Difference;
 use protocol::types::control::{ControlReply, ControlRequest};
@@ -40,7 +40,7 @@ pub struct RepairArgs {
     /// Confirm that the data of MEMBER, which must be the member on this VM, will be replaced
     #[arg(long, value_name = "MEMBER")]
     confirm_data_loss: Option<String>,
-    /// Stop waiting for the source of an unfinished repair, and accept an SST from any member
+    /// Stop waiting for the source of an unfinished repair, and let the cluster choose the donor
     #[arg(long, conflicts_with_all = ["from", "confirm_data_loss"])]
     cancel: bool,
     #[command(flatten)]
@@ -78,7 +78,7 @@ impl RepairArgs {
             return Ok(ProgramExit::Done);
         }
         let operation = RollingMemberOperation::new(config.self_and_peers()?.0, config)?;
-        let successor = OtherColumns::find(donor, &own).and(config.cluster.member(source));
+        let successor = SuccessorDiffers::find(donor, &own).and(config.cluster.member(source));
         operation.run_fenced(|| self.stop_and_quarantine(&operation, source, successor, own.wsrep.is_some()))?;
         wait_until_synced(config, own.monitoring.crashes.total)
             .with_context(|| format!("{local} is not Synced yet, and its supervisor keeps trying to copy {source}"))?;
@@ -131,8 +131,8 @@ fn check_repair<'a>(own: &Observation, others: &'a [PeerStatus], source: &str) -
         return Err(format!("another operation has fenced {}; try again when it has finished", busy.member.name));
     }
     match check_leave(own, others, BoshStopIntent { restarts: true, ..BoshStopIntent::default() }) {
-        // The operator has chosen the source's columns.
-        Ok(_) | Err(LeaveRefused::OtherColumns(_)) => Ok(donor),
+        // The operator has chosen the source's data.
+        Ok(_) | Err(LeaveRefused::SuccessorDiffers(_)) => Ok(donor),
         Err(refusal) => Err(format!("{} may not stop now: {refusal}", own.member.name)),
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of a diagnosis's confidence, and of when it needs a second poll.
 
-use protocol::types::writer::{ProxyContact, WriterPhase, WriterStatus};
+use protocol::types::writer::{Candidacy, ProxyContact, WriterPhase, WriterStatus};
 
 use super::*;
 
@@ -62,6 +62,15 @@ fn missing_writer_is_unconfirmed_after_one_poll() {
         let diagnosis = diagnose(&cluster_of_size(3), &peers);
         assert_eq!((diagnosis.finding, diagnosis.confidence), (finding, DiagnosisConfidence::Unconfirmed));
     });
+}
+
+#[test]
+fn missing_writer_is_explained_if_every_candidate_differs() {
+    let candidacy = Some(Candidacy { is_outranked: true, ..Candidacy::BEST });
+    let standby = |n| primary_of_two(n).with(|o| o.writer = Some(WriterStatus { candidacy, ..writer_status(n, None) }));
+    let peers = vec![reachable(standby(0)), reachable(standby(1)), unreachable_peer(2)];
+    let expected = ClusterFinding::OnlyDifferingCandidates(vec!["mysql/0".into(), "mysql/1".into()]);
+    assert_eq!(diagnose(&cluster_of_size(3), &peers).finding, expected);
 }
 
 #[test]

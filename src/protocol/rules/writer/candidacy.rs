@@ -16,6 +16,10 @@ pub struct CandidacyFacts<'a> {
     pub health: &'a MemberHealth,
     /// The epoch histories that the other members have reported.
     pub peer_histories: &'a [&'a EpochHistory],
+    /// See [`differs_as_successor`](crate::rules::data_rank::differs_as_successor).
+    pub differs: bool,
+    /// Whether an operator has chosen this member as the writer, whatever its data.
+    pub is_confirmed: bool,
     pub is_draining: bool,
     pub proxy_contact: ProxyContact,
     pub fault_handover: FaultHandover,
@@ -29,13 +33,13 @@ pub fn evaluate_candidacy(facts: &CandidacyFacts) -> Option<Candidacy> {
     }
     // An impaired writer is better than none, if no member takes over and it may not leave.
     let may_reopen = facts.fault_handover == FaultHandover::Abandoned && health.state.is_write_impaired();
-    let is_outranked = health.state == HealthState::Diverged;
+    let is_diverged = health.state == HealthState::Diverged;
     let mut histories = facts.peer_histories.iter().copied().chain([&own.member_state.epoch_history]);
-    if !(health.healthy || may_reopen || is_outranked) || histories.any(|known| lacks_commits_of(own, known)) {
+    if !(health.healthy || may_reopen || is_diverged) || histories.any(|known| lacks_commits_of(own, known)) {
         return None;
     }
     Some(Candidacy {
-        is_outranked,
+        is_outranked: (is_diverged || facts.differs) && !facts.is_confirmed,
         is_draining: facts.is_draining,
         is_last_resort: health.state.is_write_impaired() || health.state == HealthState::OutOfRotation,
         is_unreached_by_proxies: !matches!(facts.proxy_contact, ProxyContact::Lasting | ProxyContact::New),
@@ -76,9 +80,31 @@ mod tests {
         ];
         check_all_rows(rows, |(healthy, state, proxy_contact, fault_handover, expected)| {
             let (own, health) = (&primary_of_three(0), &MemberHealth { healthy, state });
-            let facts =
-                CandidacyFacts { own, health, peer_histories: &[], is_draining: false, proxy_contact, fault_handover };
+            let facts = CandidacyFacts { proxy_contact, fault_handover, ..facts_of(own, health) };
             assert_eq!(evaluate_candidacy(&facts), expected, "{health:?}");
         });
+    }
+
+    #[test]
+    fn member_that_differs_is_outranked_until_an_operator_confirms_it() {
+        let health = MemberHealth { healthy: true, state: HealthState::Serving { connections_exhausted: false } };
+        let own = primary_of_three(0);
+        check_all_rows([(false, true), (true, false)], |(is_confirmed, expected)| {
+            let facts = CandidacyFacts { differs: true, is_confirmed, ..facts_of(&own, &health) };
+            assert_eq!(evaluate_candidacy(&facts).map(|it| it.is_outranked), Some(expected));
+        });
+    }
+
+    fn facts_of<'a>(own: &'a Observation, health: &'a MemberHealth) -> CandidacyFacts<'a> {
+        CandidacyFacts {
+            own,
+            health,
+            peer_histories: &[],
+            differs: false,
+            is_confirmed: false,
+            is_draining: false,
+            proxy_contact: ProxyContact::Lasting,
+            fault_handover: NotStarted,
+        }
     }
 }

@@ -11,7 +11,7 @@
 //! 3. A server that loses quorum waits for its marker to be removed before it processes the next view, and is killed
 //!    if the marker stays. The mariadb job's `bin/on-view-change` does this, so it does not depend on the agent.
 //!
-//! No step depends on a clock. Only reads do: a partitioned writer cannot commit, but answers until it notices, so its
+//! No step depends on a clock. Only reads do: a partitioned writer cannot commit, but answers until its lease ends, and its
 //! successor first waits for [`WriterFacts::lost_writer_delay`]. The other delays decide which member claims first.
 
 pub mod candidacy;

@@ -17,6 +17,7 @@ use super::grace::{GraceState, SessionGrace, SessionSample};
 use super::handover::{FaultHandover, HandoverDeadline, HandoverFacts, HandoverTracker};
 use super::{HandoverReason, WriterAction, WriterFacts, WriterStep, decide_writer_action, is_vacant};
 use crate::log_event::LogEvent;
+use crate::rules::data_rank::differs_as_successor;
 use crate::rules::health::MemberHealth;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{Observation, PeerStatus};
@@ -59,6 +60,8 @@ pub struct AgentFacts<'a> {
     /// What the stall thread has published.
     pub stall: Option<&'a WriteStall>,
     pub drain_request: Option<&'a DrainRequest>,
+    /// See [`CandidacyFacts::is_confirmed`].
+    pub is_confirmed: bool,
     pub proxy_contact: ProxyContact,
     /// See [`HandoverFacts::time_since_login`].
     pub time_since_login: Option<Duration>,
@@ -305,13 +308,15 @@ impl WriterElection {
     }
 
     fn candidacy(&self, agent: &AgentFacts) -> Option<Candidacy> {
-        self.server.view.as_ref()?;
+        let last_writer = self.server.view.as_ref()?.record.as_ref().map(|record| record.holder.name.as_str());
         // The periodic poll covers a peer that did not answer when this member became primary.
         let reported = agent.members.iter().filter_map(PeerStatus::observation).map(|o| &o.member_state.epoch_history);
         evaluate_candidacy(&CandidacyFacts {
             own: agent.own?,
             health: agent.health,
             peer_histories: &self.peer_histories.iter().flatten().chain(reported).collect::<Vec<_>>(),
+            differs: self.settings.single_writer && differs_as_successor(agent.own?, last_writer),
+            is_confirmed: agent.is_confirmed,
             is_draining: agent.drain_request.is_some(),
             proxy_contact: agent.proxy_contact,
             fault_handover: self.fault_handover(agent),

@@ -70,6 +70,7 @@ impl Agent {
             members: &[],
             stall: self.stall.as_ref(),
             drain_request: self.drain_request.as_ref(),
+            is_confirmed: false,
             proxy_contact: self.proxy_contact,
             time_since_login: None,
             in_maintenance: false,

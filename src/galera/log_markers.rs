@@ -224,7 +224,7 @@ pub enum LogMarkerKind {
     TablespaceMissing,
     /// A replicated DDL failed on this member and Galera ignored the error, so the schema differs from its peers'.
     DdlErrorIgnored,
-    /// A member started a vote because a DDL statement failed on it.
+    /// A member started a vote because a DDL statement failed on it, or this one left instead for lack of a resource.
     DdlVote,
     /// A replicated row change could not be applied, which starts an inconsistency vote.
     ApplyFailed,
@@ -364,23 +364,29 @@ pub fn table_of_failed_apply(markers: &[LogMarker]) -> Option<String> {
 /// either here or on the other members.
 pub fn ddl_error_of_lost_vote(markers: &[LogMarker]) -> Option<u16> {
     let line_of = |kind| markers.iter().find(|marker| marker.kind == kind).map(|marker| marker.last_line.as_str());
-    let (position, error) = parse_ddl_vote(line_of(LogMarkerKind::DdlVote)?)?;
-    let is_same_vote = |verdict: &str| verdict.split(' ').any(|word| word == position);
+    let (seqno, error) = parse_ddl_vote(line_of(LogMarkerKind::DdlVote)?)?;
+    let is_same_vote = |verdict: &str| verdict.split(' ').any(|word| word.ends_with(&format!(":{seqno}")));
     line_of(LogMarkerKind::Inconsistent).is_some_and(is_same_vote).then_some(error)
 }
 
 /// Returns the error number that a member reported for the DDL statement at `seqno`, if that was the last such vote.
 pub fn ddl_error_voted_at(markers: &[LogMarker], seqno: u64) -> Option<u16> {
     let vote = markers.iter().find(|marker| marker.kind == LogMarkerKind::DdlVote)?;
-    let (position, error) = parse_ddl_vote(&vote.last_line)?;
-    (position.rsplit_once(':')?.1.parse() == Ok(seqno)).then_some(error)
+    parse_ddl_vote(&vote.last_line).filter(|(voted, _)| *voted == seqno).map(|(_, error)| error)
 }
 
-/// Returns the position and error number in the line that starts a vote on DDL. A vote on rows has a message too.
-fn parse_ddl_vote(line: &str) -> Option<(&str, u16)> {
-    let (position, rest) = line.split_once(") initiates vote on ")?.1.split_once(',')?;
-    let error = rest.split_once(':')?.1.trim().strip_prefix("Error_code: ")?.split(';').next()?;
-    Some((position, error.parse().ok()?))
+/// Returns the seqno and error number in the line that starts a vote on DDL, or that the patched server logs instead. A
+/// vote on rows has a message too.
+fn parse_ddl_vote(line: &str) -> Option<(u64, u16)> {
+    let (seqno, text) = match line.split_once("WSREP: Local fault at seqno ") {
+        Some((_, rest)) => rest.split_once(':')?,
+        None => {
+            let (position, rest) = line.split_once(") initiates vote on ")?.1.split_once(',')?;
+            (position.rsplit_once(':')?.1, rest.split_once(':')?.1)
+        }
+    };
+    let error = text.trim().strip_prefix("Error_code: ")?.split(';').next()?;
+    Some((seqno.parse().ok()?, error.parse().ok()?))
 }
 
 /// Returns the table that an applier's error line names; `None` for any other line.
@@ -499,6 +505,7 @@ mod tests {
             (vote(45, " Error_code: 1114") + succeeded, Some(1114)),
             (vote(4, " Error_code: 1050") + &vote(45, " Duplicate entry '1', Error_code: 1062") + failed, None),
             (vote(45, " Error_code: 1969"), None),
+            (format!("[Warning] WSREP: Local fault at seqno 45: Error_code: 1114;\n{failed}"), Some(1114)),
         ];
         check_all_rows(rows, |(log, error)| assert_eq!(ddl_error_of_lost_vote(&log_markers_of_last_run(&log)), error));
     }

@@ -19,6 +19,9 @@ module Chaos
       deployed.any? && deployed.all? { |m| status(m) == ['Primary', size, 'Synced'] }
     end
 
+    # A member reports Synced while its appliers wait, as they do for up to a minute after a full disk.
+    def caught_up? = deployed.all? { |member| @lab.sql(member, 'SET wsrep_sync_wait = 1; SELECT 1', limit: 3).ok? }
+
     # Members that have their jobs installed. An interrupted deploy may leave an empty VM.
     def deployed
       @lab.members.select { |m| Dir.exist?(@lab.vm(m).vcap('jobs')) && @lab.agent(m).jobs.include?('mariadb') }

@@ -165,7 +165,7 @@ module Chaos
     def await_recovery
       @repaired_at = Time.now
       from, deployments = now, 0
-      until @invariants.healthy?
+      until @invariants.healthy? && @invariants.caught_up?
         if now - from > @within
           last_event = @operator.actions.last || 'all faults were repaired'
           @failures << "not all Synced #{@within} s after #{last_event}: #{diagnosis_summary}"

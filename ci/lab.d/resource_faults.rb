@@ -181,7 +181,14 @@ class Lab
       Lab.run!(*prlimit, "#{resource}=#{limit}:")
       yield
     ensure
-      Lab.run!(*prlimit, "#{resource}=#{previous}:") if previous && @lab.vm(instance).processes(program).include?(pid)
+      restore_limit(prlimit, "#{resource}=#{previous}:") if previous
+    end
+
+    # The fault can end the process at any moment.
+    def restore_limit(prlimit, limit)
+      Lab.run!(*prlimit, limit)
+    rescue Error => e
+      raise unless e.message.include?('No such process')
     end
 
     def while_stopped(member)

@@ -66,12 +66,13 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
 
   it 'finds a restored sequence above the restored rows' do
     application('CREATE SEQUENCE restored NOCACHE', 'CREATE TABLE tickets (id INT PRIMARY KEY)')
-    take_backup(standbys.first)
+    wait('the first backup') { backup_status(writer)['backups']&.any? }
     # Each of the first two transactions commits after one that has drawn a higher value.
     sessions = Array.new(3) { application('BEGIN', 'INSERT INTO tickets VALUES (NEXTVAL(restored))') }
     sessions.reverse_each { |session| session.query('COMMIT') }
     dump = wait('the archive to have the rows') do
-      backup(writer, 'dump', '--database', 'ledger', '--to-end').out.then { |it| it if it.match?(/\(1\),\s*\(2\)/) }
+      text = backup(writer, 'dump', '--database', 'ledger', '--to-end').out
+      text if text.match?(/`tickets` VALUES\s*\(1\),\s*\(2\),\s*\(3\)/)
     end
     expect(dump[/SETVAL\(`restored`, (\d+)/, 1].to_i).to be > 3
   end

@@ -107,6 +107,15 @@ sequence-falls-behind:
     CREATE TABLE orders (id INT PRIMARY KEY DEFAULT NEXTVAL(tickets))
     INSERT INTO orders VALUES (), ()
 
+uncached-sequence:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: rows, detail: '\nplain: (-?\d+\|){5}[1-9]\d*\|\d\|\d+\nwriter: (-?\d+\|){7}\d+\z', schema: SEQUENCE=1}
+  cases:
+  - |
+    CREATE SEQUENCE tickets INCREMENT BY 0
+    SELECT NEXTVAL(tickets)
+
 call-with-writing-argument:
   patterns:
   - {kind: member_rows, last_statement: '\Acall\s+\w+\s*\(.*\w\s*\(', schema: 'FUNCTION test\.'}
@@ -628,6 +637,7 @@ exotic-results:
   - {kind: error, last_statement: '\Adrop\s+table', detail: 'writer: error 1267', settings: ucs2}
   - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
   - {kind: result, last_statement: '\Aexecute\s', detail: '\Aplain: \n', schema: 'VIEW `'}
+  - {kind: error, last_statement: '\Aexecute\s', detail: '\Aplain: OK.*writer: error 1213', schema: 'VIEW `'}
   cases:
   - |
     CREATE TABLE orders (id INT PRIMARY KEY)

@@ -74,10 +74,13 @@ RSpec.describe 'a fault of one machine', :patched, type: :cluster do
 
   it 'lets no standbys outvote the writer over a table that they cannot open', :gate do
     rows(writer, 'CREATE OR REPLACE TABLE ledger.unopened (id INT PRIMARY KEY)')
-    standbys.each { |member| rows(member, 'SET wsrep_sync_wait = 1; SELECT 1; FLUSH LOCAL TABLES') }
     session, servers = connect('proxy/0'), standbys.map { |member| lab.mariadbd(member) }
+    # These sessions close the table once nothing can open it again, as the agents' scans do.
+    admins = standbys.map { |member| Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT) }
+    admins.each { |admin| admin.query_once('SET wsrep_sync_wait = 1; SELECT * FROM ledger.unopened') }
     faults.no_file_descriptors(standbys.first, 'mariadbd') do
       faults.no_file_descriptors(standbys.last, 'mariadbd') do
+        admins.each { |admin| admin.query_once('FLUSH LOCAL TABLES ledger.unopened') }.each(&:close)
         session.query('INSERT INTO ledger.unopened VALUES (1)')
         wait('the standbys to stop') { (standbys.map { |member| lab.mariadbd(member) } & servers).empty? }
       end

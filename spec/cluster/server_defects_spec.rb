@@ -110,7 +110,7 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
                  'CREATE PROCEDURE ledger.brief() DO 1; DROP PROCEDURE ledger.brief')
     # This takes a checkpoint. The reads then use up transaction IDs that Aria does not log.
     rows(crashed, "SET GLOBAL aria_checkpoint_interval = 30; #{'SELECT COUNT(name) FROM mysql.proc;' * 1000}")
-    rows(writer, 'OPTIMIZE TABLE mysql.proc')
+    expect(rows(writer, 'OPTIMIZE TABLE mysql.proc').join).to include("doesn't support optimize")
     write(writer, 'after OPTIMIZE')
     expect_nothing_lost
     lab.kill(crashed)

@@ -21,7 +21,13 @@ module Replay
       "SELECT CONCAT('ACCOUNT ', user, '@', host), JSON_REMOVE(priv, '$.password_last_changed') FROM mysql.global_priv",
       "SELECT CONCAT('GRANT ', user, '@', host, ' ', db), d.* FROM mysql.db d",
       "SELECT CONCAT('GRANT ', user, '@', host, ' ', db, '.', table_name), table_priv FROM mysql.tables_priv",
-      "SELECT CONCAT('GRANT ', user, '@', host, ' ', role) FROM mysql.roles_mapping"
+      "SELECT CONCAT('GRANT ', user, '@', host, ' ', db, '.', table_name, '.', column_name), column_priv
+       FROM mysql.columns_priv",
+      "SELECT CONCAT('GRANT ', user, '@', host, ' ', routine_type, ' ', db, '.', routine_name), proc_priv
+       FROM mysql.procs_priv",
+      "SELECT CONCAT('GRANT ', user, '@', host, ' PROXY ', proxied_user, '@', proxied_host), with_grant
+       FROM mysql.proxies_priv",
+      "SELECT CONCAT('GRANT ', user, '@', host, ' ', role), admin_option FROM mysql.roles_mapping"
     ].freeze
     MAX_ROWS = 20_000
 

@@ -42,8 +42,8 @@ module Replay
 
     def close(name) = @sessions.delete(name)&.then { |session| disconnect(session) }
 
-    # Plays a Statement in the named session, and returns the plain server's Outcome. A session named `admin` belongs to
-    # an administrator, and any other to an application.
+    # Plays a Statement in the named session, and returns the plain server's Outcome. A session that is named after an
+    # account, such as `admin`, belongs to that account, and any other to an application.
     def play(name, statement)
       session, started = connect(name), Time.now
       plain = Outcome.of(session.plain, statement.text)
@@ -76,10 +76,11 @@ module Replay
       return session if session.plain
 
       session.declarations, session.pending, session.has_error = [], [], false
+      account = @servers.plain.account?(name) ? name : 'app'
       session.plain, session.writer = [@servers.plain, @servers.writer].map do |server|
         limit = server == @servers.plain ? SLOW_STATEMENT : 0
         setup = ["SET rand_seed1 = 1, rand_seed2 = 2, max_statement_time = #{limit}", 'USE test', *session.settings]
-        server.connect(name == 'admin' ? 'admin' : 'app').tap { |it| setup.each { |text| Outcome.of(it, text) } }
+        server.connect(account).tap { |it| setup.each { |text| Outcome.of(it, text) } }
       end
       session
     end

@@ -68,6 +68,9 @@ module Replay
                          connect_timeout: TIMEOUT, read_timeout: TIMEOUT, **options)
     end
 
+    # A role has no host.
+    def account?(user) = query("SELECT user FROM mysql.global_priv WHERE host <> ''").include?([user.b])
+
     # Keeps the server from opening any file while the block runs.
     def without_file_descriptors
       limit = File.read("/proc/#{@pid}/limits")[/^Max open files\s+(\d+)/, 1]

@@ -25,6 +25,8 @@ module Replay
     DATABASES = %w[%test% db% d_].freeze
     ACCOUNTS = ['CREATE USER app', *DATABASES.map { |name| "GRANT #{PRIVILEGES} ON `#{name}`.* TO app" },
                 'CREATE USER admin', 'GRANT ALL ON *.* TO admin WITH GRANT OPTION'].freeze
+    SETUP = [*ACCOUNTS, 'CREATE DATABASE test'].freeze
+    GRANT_TABLES = %w[global_priv db tables_priv columns_priv procs_priv proxies_priv roles_mapping].freeze
 
     attr_reader :plain, :writer, :standby
     # The message of the last error in `synchronize`.
@@ -68,6 +70,19 @@ module Replay
       @log_offset = 0
     end
 
+    # Restores the databases and accounts of a new server, much faster than `restart`. Each server does so without
+    # replication, so this also works on members that differ.
+    def empty
+      all.each do |server|
+        databases = server.query('SHOW DATABASES').flatten - %w[mysql sys information_schema performance_schema]
+        ['SET wsrep_on = OFF, sql_log_bin = OFF, foreign_key_checks = OFF, lock_wait_timeout = 5',
+         *databases.map { |name| "DROP DATABASE `#{name.gsub('`', '``')}`" },
+         *GRANT_TABLES.map { |it| "DELETE FROM mysql.#{it} WHERE user NOT IN ('root', 'mysql', 'mariadb.sys')" },
+         'FLUSH PRIVILEGES', *SETUP].each { |statement| server.query(statement) }
+        server.reconnect
+      end
+    end
+
     def remove
       all.each(&:stop)
       FileUtils.rm_rf(@root)
@@ -100,7 +115,7 @@ module Replay
       writer.create_data_dir
       writer.start
       writer.wait_until_ready
-      [*ACCOUNTS, 'CREATE DATABASE test'].each { |statement| writer.query(statement) }
+      SETUP.each { |statement| writer.query(statement) }
       writer.stop('TERM')
       File.rename(writer.data_dir, template)
     end

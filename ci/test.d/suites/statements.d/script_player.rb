@@ -1,0 +1,82 @@
+# frozen_string_literal: true
+
+require_relative '../replay.d/player'
+
+module Statements
+  # A Player for short scripts, which end at their first finding.
+  #
+  # The writer gets each statement first. If the cluster refuses it, the plain server does not get it. The usual
+  # comparison then shows whether the refusal has changed anything, and the script can continue.
+  class ScriptPlayer < Replay::Player
+    # ER_GALERA_REPLICATION_NOT_SUPPORTED and ER_NOT_SUPPORTED_YET.
+    REFUSALS = [4165, 1235].freeze
+    # A wrong password, an account for another user of the system, an expired password, and a locked account.
+    DENIED_LOGINS = [1045, 1698, 1820, 1862, 4151].freeze
+
+    # The script's steps so far, and the writer's Outcome for each.
+    attr_reader :steps, :outcomes
+
+    def self.refusal?(outcome) = REFUSALS.include?(outcome.error) && outcome.message.include?('Galera')
+
+    def finding = findings.find(&:about_members?) || findings.first
+    def definitions = @contents[:plain].definitions
+
+    def reset
+      @steps, @outcomes = [], []
+      @sessions.each_key { |name| close(name) }
+      is_usable = !%w[crash hang removed].include?(@findings&.last&.kind) && @servers.synchronize
+      is_usable ? empty : restart
+      super
+    end
+
+    # Plays the steps on empty servers, and returns the first Finding.
+    def play_script(steps)
+      reset
+      steps.each { |step| finding ? break : play_step(step) }
+      finding
+    end
+
+    # Returns whether the statement succeeded.
+    def play_step(step)
+      session, statement = log_in(step.session), Replay::Statement.new(step.text)
+      writer = session ? Replay::Outcome.of(session.writer, statement.text) : Replay::Outcome.new(1045, 'no login', [])
+      @steps << step
+      @outcomes << writer
+      return false unless session
+
+      session.declarations << statement.text if statement.declaration?
+      plain = ScriptPlayer.refusal?(writer) ? skip_refused(session, writer) : play_plain(session, step.text)
+      catch(:restarted) { compare(session, statement, plain, writer) }
+      !writer.failed?
+    end
+
+    private
+
+    def empty
+      @servers.empty
+    rescue Mysql2::Error
+      restart
+    end
+
+    # Returns nil if the script has locked the account, or given it a password.
+    def log_in(name)
+      connect(name)
+    rescue Mysql2::Error => e
+      raise unless DENIED_LOGINS.include?(e.error_number)
+    end
+
+    # A server without Galera cannot set the variables of streaming replication.
+    def play_plain(session, text)
+      Replay::Outcome.of(session.plain, text.gsub(/wsrep_trx_fragment_\w+ = [\w']+/, 'wsrep_retry_autocommit = 1'))
+    end
+
+    # Whether DDL commits the open transaction before it is refused is left open.
+    def skip_refused(session, refusal)
+      [session.plain, session.writer].each { |client| Replay::Outcome.of(client, 'COMMIT') }
+      refusal
+    end
+
+    # The script ends here, and `reset` restarts the servers only if it must.
+    def restart_and_continue = throw(:restarted)
+  end
+end

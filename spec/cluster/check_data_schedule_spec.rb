@@ -50,7 +50,10 @@ RSpec.describe 'Automatic data checks and the check-data errand', type: :cluster
     wait('the first recheck, after which the next is two minutes away', 150) { checks.call > before }
     rows(0, 'RENAME TABLE shop.drafts TO shop.notes')
     wait('the difference to follow') { observation(0).dig('consistency', 'differences').to_s.include?('shop.notes') }
-    expect { rows(0, 'DROP TABLE shop.notes').then { wait_no_differences } }.not_to change(&checks)
+    # Another table that was created during the same scan stays listed until it has been compared.
+    is_listed = -> { lab.members.any? { |i| row_differences(i).grep(/notes|drafts/).any? } }
+    expect { rows(0, 'DROP TABLE shop.notes').then { wait('the difference to end') { !is_listed.call } } }
+      .not_to change(&checks)
   end
 
   it 'catches up on a missed scheduled check, and clears the difference after a manual fix and a restart' do

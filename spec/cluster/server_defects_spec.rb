@@ -65,16 +65,41 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
   end
 
   it 'finds a restored sequence above the restored rows' do
-    application('CREATE SEQUENCE restored NOCACHE', 'CREATE TABLE tickets (id INT PRIMARY KEY)')
+    *, archiver = lab.members
+    @writer = lab.members.first.tap { |member| expect_success(ctl(member, 'switchover', member, limit: 200)) }
+    application('CREATE SEQUENCE restored NOCACHE',
+                *%w[ahead tickets later].map { |table| "CREATE TABLE #{table} (id INT PRIMARY KEY)" })
     wait('the first backup') { backup_status(writer)['backups']&.any? }
-    # Each of the first two transactions commits after one that has drawn a higher value.
-    sessions = Array.new(3) { application('BEGIN', 'INSERT INTO tickets VALUES (NEXTVAL(restored))') }
-    sessions.reverse_each { |session| session.query('COMMIT') }
-    dump = wait('the archive to have the rows') do
-      text = backup(writer, 'dump', '--database', 'ledger', '--to-end').out
-      text if text.match?(/`tickets` VALUES\s*\(1\),\s*\(2\),\s*\(3\)/)
+    wait('only a standby to archive') do
+      lab.members.select { |member| backup_status(member).dig('archive_state', 'type') == 'archiving' } == [archiver]
     end
-    expect(dump[/SETVAL\(`restored`, (\d+)/, 1].to_i).to be > 3
+    draw = ->(table) { Thread.new(application) { |it| it.query("INSERT INTO #{table} VALUES (NEXTVAL(restored))") } }
+    # Two commits queue up on the writer behind the row in `ahead`, so that the archiver applies them in parallel. There
+    # the second overtakes the first, which then finds the sequence already advanced.
+    clients = with_tables_locked(writer => 'ahead', archiver => 'tickets') do
+      rows(archiver, 'INSERT INTO ledger.ahead VALUES (1)')
+      first = draw.call('tickets')
+      wait('the first applier') { rows(archiver, 'SHOW PROCESSLIST').join.include?('Waiting for table metadata lock') }
+      second = draw.call('later')
+      wait('the second applier') { value(archiver, 'SELECT next_not_cached_value FROM ledger.restored') == '3' }
+      [first, second]
+    end
+    clients.each(&:join)
+    target = wait('the first commit to be archived') { backup(writer, 'transactions').out[/^(\d+) .*\.tickets /, 1] }
+    dump = backup(writer, 'dump', '--database', 'ledger', '--to-transaction', target).out
+    expect(dump).to match(/`tickets` VALUES\s*\(1\);/)
+    expect(dump[/SETVAL\(`restored`, (\d+)/, 1].to_i).to be > 1
+  end
+
+  # Keeps each member from applying writes to its table while the block runs.
+  def with_tables_locked(tables)
+    admins = tables.map do |member, table|
+      admin = Lab::PersistentClient.new(lab.vm(member), Lab::SOCKET_CLIENT)
+      admin.tap { admin.query_once("SET wsrep_sync_wait = 1; SELECT 1; LOCK TABLE ledger.#{table} READ") }
+    end
+    yield
+  ensure
+    admins&.each(&:close)
   end
 
   it 'finds no child of a parent that was deleted while ALTER TABLE copied the children' do

@@ -2,7 +2,7 @@
 //!
 //! - Basic types: [`uuid`], [`position`], [`timestamp`], [`transaction_id`], [`release_series`], [`node_name`].
 //! - Files: [`grastate`], [`gvwstate`], [`lost_vote`].
-//! - SQL status: [`wsrep`], [`processlist`].
+//! - SQL status: [`wsrep`], [`processlist`], [`statement_text`].
 //! - The error log: [`log_markers`], [`server_errors`], [`untrusted_log_text`].
 //! - Output of other programs: [`wsrep_recover`], [`gcache`], [`garbd_log`], [`prepare_log`], [`mbstream_repair`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
@@ -23,6 +23,7 @@ pub mod processlist;
 pub mod release_series;
 pub mod server_errors;
 pub mod sst_log;
+pub mod statement_text;
 #[cfg(any(test, feature = "testing"))]
 pub mod table_test;
 pub mod timestamp;

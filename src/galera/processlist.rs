@@ -1,5 +1,7 @@
 //! Classifies the sessions in the server's process list.
 
+use crate::statement_text::strip_prefixes;
+
 pub const ISOLATION_WAIT_STATE: &str = "Waiting to execute in isolation";
 
 /// Process list state of a statement that waits for a metadata lock, such as one held by `LOCK TABLES`.
@@ -87,11 +89,7 @@ impl ProcesslistSession {
     }
 
     fn statement(&self) -> &str {
-        let mut text = self.statement_prefix.trim_start();
-        while let Some(rest) = strip_statement_prefix(text) {
-            text = rest.trim_start();
-        }
-        text
+        strip_prefixes(&self.statement_prefix)
     }
 
     /// Returns the first table that a DDL statement names, as it is written there but without backticks.
@@ -196,39 +194,6 @@ impl ProcesslistSession {
     }
 }
 
-/// Removes a leading comment, the opening of an executable comment, or `SET STATEMENT ... FOR`.
-fn strip_statement_prefix(text: &str) -> Option<&str> {
-    if let Some(executable) = text.strip_prefix("/*!").or(text.strip_prefix("/*M!")) {
-        return Some(executable.trim_start_matches(|c: char| c.is_ascii_digit()));
-    }
-    let upper = text.to_ascii_uppercase().replace(['\t', '\r'], " ");
-    if upper.split_whitespace().take(2).eq(["SET", "STATEMENT"]) {
-        return strip_through_for(text);
-    }
-    strip_enclosed(text, &COMMENT_DELIMITERS)
-}
-
-const COMMENT_DELIMITERS: [(&str, &str); 3] = [("/*", "*/"), ("--", "\n"), ("#", "\n")];
-const QUOTE_DELIMITERS: [(&str, &str); 3] = [("'", "'"), ("\"", "\""), ("`", "`")];
-
-/// Removes the comment or quotation with which `text` starts. Returns `None` if there is none, or it does not end.
-fn strip_enclosed<'a>(text: &'a str, delimiters: &[(&str, &str)]) -> Option<&'a str> {
-    delimiters.iter().find_map(|(start, end)| Some(text.strip_prefix(start)?.split_once(end)?.1))
-}
-
-/// Removes everything up to the end of the first `FOR` that is outside comments and quotations.
-fn strip_through_for(mut text: &str) -> Option<&str> {
-    let is_word_char = |c: char| c.is_alphanumeric() || c == '_';
-    loop {
-        let (word, rest) = text.split_at(text.find(|c| !is_word_char(c))?);
-        if word.eq_ignore_ascii_case("FOR") {
-            return Some(rest);
-        }
-        let enclosed = strip_enclosed(rest, &COMMENT_DELIMITERS).or_else(|| strip_enclosed(rest, &QUOTE_DELIMITERS));
-        text = enclosed.or_else(|| rest.strip_prefix(|_| true))?;
-    }
-}
-
 /// Describes a session that `mariadb-upgrade` may be blocking, if there is one. That is a Galera applier that was waiting
 /// for a lock in both process list samples. While the upgrade is waiting too, it is any such session, because the two may
 /// be deadlocked.
@@ -296,6 +261,15 @@ mod tests {
         {
             let is_ddl = |statement| session(1, "app", "Query", "", &format!("{prefix}{statement}")).is_ddl();
             assert_eq!(["ALTER TABLE t", "CREATE TEMPORARY TABLE t", "SELECT 1"].map(is_ddl), [true, false, false]);
+        }
+    }
+
+    #[test]
+    fn ddl_is_described_without_the_prefixes_of_the_server() {
+        let settings = "SET STATEMENT innodb_strict_mode = ON, old_mode = X'' FOR ";
+        for prefix in ["/*M!100000 */ ", settings, &format!("/*M!100000 */ {settings}")] {
+            let session = session(7, "app", "Query", "", &format!("{prefix}ALTER TABLE shop.t FORCE"));
+            assert_eq!(session.describe_statement(), "session 7 (ALTER TABLE, table shop.t, user app)");
         }
     }
 

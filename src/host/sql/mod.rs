@@ -380,7 +380,8 @@ fn read_column<T: FromValue>(row: &mysql::Row, name: &str) -> mysql::Result<T> {
 pub fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
     type Text = Option<LossyUtf8Column>;
     type SessionRow = (u64, u64, LossyUtf8Column, String, u64, Text, Text, Text, u32, u32, u32);
-    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 512), DB, STAGE, MAX_STAGE, FLOOR(PROGRESS) \
+    // The length leaves room for all the settings that the server can put before DDL.
+    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TID, STATE, LEFT(INFO, 2048), DB, STAGE, MAX_STAGE, FLOOR(PROGRESS) \
         FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<SessionRow> = match connection.query(statement) {
         Err(mysql::Error::MySqlError(_)) => return show_sessions(connection),

@@ -225,6 +225,10 @@ RSpec.describe 'Property validation', type: :rendering do
           skip-wsrep-slave-FK-checks innodb_undo_directory innodb_force_recovery debug-no-sync].map do |name|
         [mysqld.(name => 'x'), /\Aadditional_my_cnf.mysqld.#{name}: must not be set: .* Remove it/]
       end,
+      [mysqld.('wsrep_mode' => 'STRICT_REPLICATION,replicate_aria'), /must not include REPLICATE_ARIA: .* to InnoDB/],
+      [mysqld.('loose-WSREP-mod' => '"REPLICATE_MYISAM"'), /must not include REPLICATE_MYISAM: .* to InnoDB/],
+      [mysqld.('wsrep_mode' => 'BF_ABORT_MARIABACKUP'), /must not include BF_ABORT_MARIABACKUP: backups/],
+      *['replicate_m', 24, 'ALL'].map { |mode| [mysqld.('wsrep_mode' => mode), /must not include \w+: use only/] },
       [mysqld.('innodb_flush_method' => 'nosync'), /must not be nosync or littlesync: a power loss/],
       [mysqld.('replicate_wild_ignore_table' => 'mariadb_galera.%'), /is only for a replica with one member/],
       # Covers: H11, G1

@@ -15,11 +15,12 @@ module Chaos
     STORE = '/var/vcap/store/mariadb'
     CTL = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
 
-    # DDL that fails on every member, and DDL that fails only in the client's session, and so on the writer.
+    # DDL that fails on every member, and DDL that fails only on the member that gets it. A global setting is not
+    # replicated, and the key is too long for that row format.
     FAILING_DDL = {
       'everywhere' => 'ALTER TABLE chaos.orders ADD UNIQUE (price)',
-      'strict' => 'SET innodb_strict_mode = ON; ' \
-                  'ALTER TABLE chaos.orders ADD discount INT AFTER id, KEY_BLOCK_SIZE = 3'
+      'row-format' => 'SET GLOBAL innodb_default_row_format = COMPACT; ' \
+                      'ALTER TABLE chaos.orders ADD discount INT AFTER id, ADD note VARCHAR(255), ADD KEY (note), FORCE'
     }.freeze
 
     def initialize(lab, log, accepted_losses, transactions = nil)
@@ -538,7 +539,7 @@ module Chaos
       # An order would wait for the lock too, and flow control would then keep the DDL from being replicated.
       client = @transactions.without_orders do
         locks.each { |lock| lock.query_once('LOCK TABLES chaos.orders READ') or raise Lab::Error, 'no table lock' }
-        Thread.new { log_result(writer, sql(writer, FAILING_DDL.fetch(item.how))) }.tap { sleep 0.5 }
+        Thread.new { failing_ddl(writer, item.how) }.tap { sleep 0.5 }
       end
       yield
     ensure
@@ -548,13 +549,18 @@ module Chaos
 
     def delete_quarantines = all.each { |i| sh(i, "rm -rf #{STORE}/data.quarantined-* #{STORE}/data.abandoned-*") }
 
-    # Runs DDL that fails on the target only: in strict mode on the writer, or with a file in its way on a standby. If
-    # the writer stayed in the cluster, the clients' next orders would land in the wrong columns.
+    def failing_ddl(index, how)
+      log_result(index, sql(index, FAILING_DDL.fetch(how)))
+      sql(index, 'SET GLOBAL innodb_default_row_format = DEFAULT')
+    end
+
+    # Runs DDL that fails on the target only: in another row format on the writer, or with a file in its way on a
+    # standby. If the writer stayed in the cluster, the clients' next orders would land in the wrong columns.
     def one_sided_ddl(item)
       index = item.on.first
       delete_quarantines
-      if item.how == 'strict'
-        log_result(index, sql(index, FAILING_DDL.fetch('strict')))
+      if item.how == 'row-format'
+        failing_ddl(index, item.how)
       else
         sh(index, "runuser -u vcap -- touch #{STORE}/data/chaos/one_sided.ibd")
         log_result(index - 1, sql(index - 1, 'CREATE TABLE chaos.one_sided (id INT PRIMARY KEY)'))

@@ -40,7 +40,7 @@ module Chaos
       everyone = ['writer', 'standby', 'last standby']
       targets = -> { [%w[writer], %w[standby], everyone].sample(random: random) }
       Schedule.new([Schedule::Item.new(at: 1, fault: 'held-ddl', on: targets.call,
-                                       how: %w[everywhere strict].sample(random: random), for: random.rand(2..11)),
+                                       how: %w[everywhere row-format].sample(random: random), for: random.rand(2..11)),
                     Schedule::Item.new(at: random.rand(2.5..4.0).round(1), fault: 'cut', on: targets.call,
                                        for: random.rand(5..12))])
     end
@@ -80,7 +80,7 @@ module Chaos
     def self.one_sided_ddl(random)
       target = %w[writer writer standby].sample(random: random)
       Schedule::Item.new(at: random.rand(2..36), fault: 'one-sided-ddl', on: [target],
-                         how: target == 'writer' ? 'strict' : 'file', for: 0)
+                         how: target == 'writer' ? 'row-format' : 'file', for: 0)
     end
 
     def self.item(random, kinds, at, target)

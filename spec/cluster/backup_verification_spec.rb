@@ -171,11 +171,10 @@ RSpec.describe 'backup verification and retention', type: :cluster do
   it 'reports tables that are broken in the cluster, and fails for a table that is broken only in the backup' do
     rows(0,
          'CREATE DATABASE shop; USE shop; CREATE TABLE good (id INT PRIMARY KEY); ' \
-         'CREATE TABLE discarded (id INT PRIMARY KEY); ' \
-            'ALTER TABLE discarded DISCARD TABLESPACE')
+         'CREATE TABLE discarded (id INT PRIMARY KEY)')
     rows(0,
          'SET SESSION wsrep_on = OFF, sql_log_bin = OFF, enforce_storage_engine = NULL; USE shop; ' \
-         'CREATE TABLE part (id INT) ENGINE = MyISAM; ' \
+         'ALTER TABLE discarded DISCARD TABLESPACE; CREATE TABLE part (id INT) ENGINE = MyISAM; ' \
             'CREATE TABLE merged (id INT) ENGINE = MERGE UNION = (part); DROP TABLE part')
     take_backup(0)
     # The result depends on the cluster at the time of the backup, not at the time of the verification.

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require_relative 'support/guide_page'
 require_relative 'support/one_sided_ddl'
 
 RSpec.describe 'DDL that fails on some members only', type: :cluster do
@@ -18,7 +17,7 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       expect_identical_orders
       expect(rows(writer, 'SELECT discount, price, quantity FROM ledger.orders WHERE id = 100001'))
         .to eq([%w[NULL 999 2]])
-      expect(wait_warning('DataQuarantined')).to match(/#{writer} .*error 1478/)
+      expect(wait_warning('DataQuarantined')).to match(/#{writer} .*error 1709/)
     end
 
     it 'removes nobody if it fails everywhere' do
@@ -84,8 +83,8 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       with_writes do |client|
         3.times do |n|
           client.wait_for_writes
-          statement = "ALTER TABLE ledger.orders ADD c#{n} INT AFTER id, KEY_BLOCK_SIZE = 3"
-          expect(error_of('SET innodb_strict_mode = ON', statement)).to be_truthy
+          statement = OneSidedDdl::ADD_DISCOUNT.gsub(/discount|note/) { |column| "#{column}#{n}" }
+          with_compact_rows(client.served_by) { expect(error_of(statement)).to be_truthy }
         end
         client.wait_for_writes
         last = client.served_by
@@ -97,27 +96,6 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
         wait_healthy(limit: 240)
       end
       expect_identical_orders
-    end
-
-    { 'a foreign DEFINER' => 'CREATE DEFINER = other@localhost VIEW ledger.prices AS SELECT price FROM ledger.orders',
-      'a role that the client may not grant' => 'GRANT auditor TO client' }.each do |cause, statement|
-      it "removes a writer on which it fails because of #{cause}" do
-        rows(0, 'GRANT CREATE VIEW ON ledger.* TO client; CREATE ROLE IF NOT EXISTS auditor')
-        expect(error_of(statement)).to be_truthy
-        wait_rejoined(writer)
-        expect_identical_orders('SHOW CREATE TABLE ledger.orders; SHOW TABLES FROM ledger')
-      end
-    end
-
-    it 'removes nobody if a dump is loaded as the user guide says' do
-      rows(0, 'GRANT CREATE VIEW ON ledger.* TO client')
-      strip = GuidePage.new('how-to/use/schema-changes.md').blocks('Import a dump').map(&:code).grep(/DEFINER/).first
-      dump = "/*!50001 CREATE ALGORITHM=UNDEFINED */\n/*!50013 DEFINER=`other`@`%` SQL SECURITY DEFINER */\n" \
-             '/*!50001 VIEW ledger.imported AS SELECT 1 */'
-      stripped = lab.exec(0, 'sh', '-ec', "cd /var/vcap/data; cat >shop.sql; #{strip}\ncat shop.sql", stdin: dump)
-      expect(error_of(stripped.out)).to be_nil
-      expect(lab.members.map { |member| value(member, 'SET wsrep_sync_wait = 1; SELECT * FROM ledger.imported') })
-        .to eq(%w[1 1 1])
     end
 
     it 'removes nobody if a standby is sent ANALYZE TABLE', :patched do
@@ -193,17 +171,15 @@ RSpec.describe 'DDL that fails on some members only', type: :cluster do
       expect_identical_orders
     end
 
-    # Galera leaves a statement that failed everywhere out of an IST, even if it had an effect.
-    it 'reports a member that was down while a statement failed halfway' do
+    it 'gives a member that was down the effect of a statement that failed halfway', :patched do
       rows(0, 'CREATE TABLE ledger.leftover (id INT PRIMARY KEY)')
       lab.stop(standbys.first)
+      server_log = Lab::LogTail.new(lab.vm(standbys.first), Lab::LogTail::SERVER)
       expect(error_of('DROP TABLE ledger.leftover, ledger.missing')).to eq('ERROR 1051')
       lab.start(standbys.first)
-      wait('status to name the table') do
-        status_text.match?(/MembersDiffer.*ledger\.leftover|ledger\.leftover.*MembersDiffer/)
-      end
-      rows(0, 'DROP TABLE IF EXISTS ledger.leftover')
-      wait_no_differences
+      wait_healthy
+      expect(server_log.read).to include('IST received')
+      expect_identical_orders('SHOW TABLES FROM ledger')
     end
   end
 

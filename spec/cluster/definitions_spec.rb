@@ -36,7 +36,7 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
       INSERT INTO t (a) VALUES (1);
       CREATE TABLE child (id INT PRIMARY KEY, t INT REFERENCES t (id)); CREATE TABLE copy AS SELECT id, a FROM t;
       CREATE TABLE last AS SELECT a, MAX(id) FROM t GROUP BY a;
-      CREATE PROCEDURE noted() DO 1; ALTER PROCEDURE noted COMMENT 'only on this member';
+      CREATE PROCEDURE noted() DO 1;
       CREATE TABLE parts (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2; CREATE SEQUENCE s NOCACHE;
       CREATE VIEW v AS SELECT id FROM t; CREATE VIEW same AS SELECT a FROM t;
       CREATE TRIGGER same BEFORE INSERT ON t FOR EACH ROW SET NEW.a = 1; CREATE PROCEDURE p() SELECT 1;
@@ -45,6 +45,7 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
       GRANT SELECT (id), INSERT ON t TO same; GRANT EXECUTE ON PROCEDURE p TO same; GRANT SELECT ON `a-b`.* TO r;
     SQL
     create_trap_view('`a-b`')
+    run_locally(0, ["ALTER PROCEDURE noted COMMENT 'only on this member'"])
     changes = {
       'database a-b' => ["ALTER DATABASE `a-b` COMMENT 'x'", "ALTER DATABASE `a-b` COMMENT ''"],
       'table a-b.parts' => ['ALTER TABLE parts ADD INDEX extra (id)', 'ALTER TABLE parts DROP INDEX extra'],

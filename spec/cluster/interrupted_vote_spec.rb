@@ -32,13 +32,15 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
     # Comparisons run every five seconds, and one that finds nothing leaves no trace.
     sleep 12
     logs = server_logs(isolated)
-    run_during_fault(OneSidedDdl::FAILS_ON_WRITER, held: [writer], links: links) do |cut, release|
-      standbys.each do |member|
-        wait('the new column') { rows(member, "SHOW COLUMNS FROM ledger.orders LIKE 'discount'").any? }
+    with_compact_rows(writer) do
+      run_during_fault([OneSidedDdl::ADD_DISCOUNT], held: [writer], links: links) do |cut, release|
+        standbys.each do |member|
+          wait('the new column') { rows(member, "SHOW COLUMNS FROM ledger.orders LIKE 'discount'").any? }
+        end
+        cut.call
+        release.call
+        wait_for_log(logs, 'New COMPONENT: primary = no')
       end
-      cut.call
-      release.call
-      wait_for_log(logs, 'New COMPONENT: primary = no')
     end
     wait('status to name the table', 120) { status_text.match?(/ledger\.orders \(other columns\)/) }
     wait('every agent to know') { lab.members.all? { |member| references(member).any? } }
@@ -180,7 +182,8 @@ RSpec.describe 'a vote on DDL during a network fault', type: :cluster do
     end
 
     it 'moves the role from a writer that no proxy reaches to one that differs, if an operator confirms it' do
-      rows(writer, 'CREATE SQL SECURITY INVOKER VIEW ledger.one AS SELECT 1; ALTER VIEW ledger.one AS SELECT 2')
+      rows(writer, 'CREATE VIEW ledger.one AS SELECT 1; ' \
+                   'SET wsrep_on = OFF, sql_log_bin = OFF; ALTER VIEW ledger.one AS SELECT 2')
       wait('every agent to know') { lab.members.all? { |member| references(member) == [writer] } }
       proxies.each { |proxy| lab.cut_link(proxy, writer) }
       expect(ctl(writer, 'switchover', standbys.first, '--accept-differences', limit: 60)).to be_ok

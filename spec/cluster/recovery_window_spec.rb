@@ -29,11 +29,11 @@ RSpec.describe 'the recovery window', type: :cluster do
     wait("seqno #{seqno} to be archived") { segments.find { |file| File.basename(file).split('-')[2].to_i >= seqno } }
   end
 
-  # The replay gives the new column other values than the cluster did, so it cannot find the updated row.
+  # The binary log lacks the row, so the replay cannot update it.
   def archive_a_transaction_that_cannot_be_replayed
-    archive('CREATE OR REPLACE TABLE t (v INT PRIMARY KEY); INSERT INTO t VALUES (1), (2); ' \
-            'ALTER TABLE t ADD id UUID NOT NULL DEFAULT UUID(), DROP PRIMARY KEY, ADD PRIMARY KEY (id); ' \
-            'UPDATE t SET v = 3 WHERE v = 1')
+    rows(0, 'CREATE OR REPLACE TABLE shop.t (v INT PRIMARY KEY); ' \
+            'SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO shop.t VALUES (1)')
+    archive('UPDATE t SET v = 3 WHERE v = 1')
   end
 
   # Waits until the job has replaced the backup and verified the replacement, and expects it to take no further backup.

@@ -6,10 +6,8 @@ require_relative 'writer_helpers'
 # For specs in which a DDL statement fails on some members only. The lab needs proxies and
 # ClusterSpec::CLIENT_PROPERTIES.
 module OneSidedDdl
-  ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD KEY (price)'
-  # An applier only warns about this block size.
-  # With ALGORITHM=COPY, the statement would fail before it waits for a table lock.
-  FAILS_ON_WRITER = ['SET innodb_strict_mode = ON', "#{ADD_DISCOUNT}, KEY_BLOCK_SIZE = 3"].freeze
+  # The key is too long for the row format COMPACT. InnoDB notices that only after it has waited for a table lock.
+  ADD_DISCOUNT = 'ALTER TABLE ledger.orders ADD discount INT AFTER id, ADD note VARCHAR(255), ADD KEY (note), FORCE'
 
   def self.included(group)
     group.include WriterHelpers
@@ -47,9 +45,17 @@ module OneSidedDdl
     session&.close
   end
 
+  # Makes ADD_DISCOUNT fail on this member alone, with error 1709. A member that has left loses the setting anyway.
+  def with_compact_rows(member)
+    rows(member, 'SET GLOBAL innodb_default_row_format = COMPACT')
+    yield
+  ensure
+    lab.sql(member, 'SET GLOBAL innodb_default_row_format = DEFAULT')
+  end
+
   # The writer closes its sessions as it leaves, so the client may get a lost connection instead of the statement's
   # error.
-  def fail_on_writer = expect(error_of(*FAILS_ON_WRITER)).to(be_truthy)
+  def fail_on_writer = with_compact_rows(writer) { expect(error_of(ADD_DISCOUNT)).to be_truthy }
 
   # Writes through the proxies while the block runs, so that transactions queue behind each DDL statement.
   def with_writes

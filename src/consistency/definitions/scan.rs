@@ -33,9 +33,9 @@ const IGNORED_KEYS: [&str; 6] = ["timestamp=", "created=", "mariadb-version=", "
 /// Queries whose first column is the object, and whose other columns are part of its definition. The server
 /// digests the columns whose size a client controls.
 ///
-/// Grantors and timestamps are left out, because appliers record their own. So are the grants that the creator of a
-/// routine or role can receive on one member only, and events that drop themselves on the member that runs them.
-/// A routine's comment and data access clause differ after `ALTER PROCEDURE`, but have no effect.
+/// Grantors and timestamps are left out, because appliers record their own. So are events that drop themselves on the
+/// member that runs them, and the harmless differences that data from 0.9.0 can have: the grants of the creator of a
+/// routine or role, and a routine's comment and data access clause.
 const ROW_QUERIES: [&str; 8] = [
     "SELECT CONCAT(LOWER(type), ' ', db, '.', name), is_deterministic, security_type, \
      SHA2(param_list, 256), SHA2(returns, 256), SHA2(body, 256), definer, sql_mode, aggregate \
@@ -185,7 +185,7 @@ fn digest_text_file(mut file: impl BufRead) -> std::io::Result<String> {
             is_ignored = IGNORED_KEYS.iter().any(|key| piece.starts_with(key.as_bytes()));
         }
         if !is_ignored {
-            // The default SQL SECURITY (2) is replicated as an explicit DEFINER (1).
+            // The servers of 0.9.0 replicated the default SQL SECURITY (2) as an explicit DEFINER (1).
             hasher.update(if piece == b"suid=2\n" { b"suid=1\n" } else { piece.as_slice() });
         }
         starts_line = piece.ends_with(b"\n");
@@ -233,10 +233,10 @@ fn list_columns(statement: &str) -> Vec<&str> {
     without_attributes.collect()
 }
 
-/// Removes from a `CREATE TABLE` statement what ordinary SQL makes differ between members, and cannot affect rows.
+/// Removes from a `CREATE TABLE` statement what can differ between members without affecting rows.
 ///
-/// After `CREATE TABLE ... SELECT`, a nullable column can have `DEFAULT NULL` on the appliers only. They also do not get
-/// the session's `innodb_compression_default`.
+/// In a table that 0.9.0 created, a nullable column can have `DEFAULT NULL` on the appliers only, and the writer alone can
+/// have the session's `innodb_compression_default`.
 fn remove_harmless_parts(statement: &str) -> String {
     remove_auto_increment(statement).replace(" DEFAULT NULL", "").replace(" `PAGE_COMPRESSED`='ON'", "")
 }

@@ -667,6 +667,7 @@ pub(super) fn needs_operator(finding: &MemberFinding) -> bool {
     match finding {
         MemberFinding::InconsistentAfterFailedDdl { obstacle, .. } => return obstacle.is_some(),
         MemberFinding::InconsistentLikeAllReachable { .. } => return false,
+        MemberFinding::DonorsDiffer(_) => return true,
         _ => {}
     }
     matches!(

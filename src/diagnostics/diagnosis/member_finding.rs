@@ -161,6 +161,8 @@ pub enum MemberFinding {
     /// The member has data but no known position. Holds the reason.
     UnknownPosition(String),
     NoData,
+    /// The member needs an SST, and waits because every possible donor differs. Names those donors.
+    DonorsDiffer(Vec<String>),
     /// The member's `gvwstate.dat` is corrupt. Holds the parse error.
     GvwstateUnreadable(String),
     /// The member is too far behind for IST. Holds the oldest seqno in any donor's gcache.
@@ -236,6 +238,7 @@ impl MemberFinding {
             Self::Leaving
             | Self::Fenced(_)
             | Self::NoData
+            | Self::DonorsDiffer(_)
             | Self::GvwstateUnreadable(_)
             | Self::StaleMemberNeedsSst(_)
             | Self::StaleMemberBehind(_)
@@ -513,6 +516,9 @@ impl fmt::Display for MemberFinding {
             }
             MemberFinding::UnknownPosition(reason) => f.write_str(reason),
             MemberFinding::NoData => f.write_str("no data: the persistent disk is new or was replaced"),
+            MemberFinding::DonorsDiffer(donors) => {
+                write!(f, "it needs an SST, but the data of {} is known to differ", format_names(donors))
+            }
             MemberFinding::GvwstateUnreadable(reason) => write!(f, "{reason}; the file is ignored"),
             MemberFinding::StaleMemberNeedsSst(oldest) => {
                 write!(

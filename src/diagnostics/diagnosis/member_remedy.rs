@@ -80,6 +80,11 @@ impl MemberRemedy {
             F::InconsistentAfterFailedDdl { obstacle: None, .. }
             | F::InconsistentLikeAllReachable { .. }
             | F::JoinRefused(JoinRefused::NotAppliedYet { .. }) => MemberRemedy::WAIT,
+            F::DonorsDiffer(_) => run(
+                "bring back the member that has the correct data. If it is lost, or if a running member has the \
+                 correct data, confirm the donor. On the waiting member's VM, run",
+                "galera-ctl repair --from MEMBER",
+            ),
             F::MemberDown(_) | F::JoinRefused(_) => {
                 run("if it does not start, see on its VM what it is waiting for", SUPERVISOR_LOG_COMMAND)
             }

@@ -9,6 +9,7 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use protocol::rules::join::{JoinRefused, check_join};
 use protocol::rules::missing_commits::was_ahead_of_its_component;
+use protocol::rules::start_decision::{WaitReason, donor_wait_reason};
 use protocol::types::datadir::FileState;
 use protocol::types::observation::{
     Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult, TransferStall,
@@ -441,6 +442,9 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
             _ => MemberFinding::JoinRefused(refused),
         };
     }
+    if let Some(finding) = check_donors_differ(snapshot, observation) {
+        return finding;
+    }
     // Without a recent crash the member was stopped deliberately, and its log may predate the fix.
     if let Some(finding) = check_join_failure(observation)
         .filter(|_| observation.monitoring.crashes.consecutive > 0)
@@ -471,6 +475,16 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
             SupervisorPollResult::Absent { reason } => SupervisorPresence::Unsupervised(reason.clone()),
         })
     })
+}
+
+/// Reports a member whose supervisor waits for a donor that does not differ, or for the confirmation of one that does.
+fn check_donors_differ(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<MemberFinding> {
+    observation.supervisor.status()?;
+    let allowed = check_join(&observation.position_status, &observation.member_state, snapshot.primary_component()?);
+    match donor_wait_reason(observation, &allowed.ok()?, snapshot.peers)? {
+        WaitReason::DonorsDiffer(donors) => Some(MemberFinding::DonorsDiffer(donors)),
+        _ => None,
+    }
 }
 
 /// Returns true if the member's position is unknown only because the supervisor has not inspected or recovered it yet.

@@ -336,7 +336,7 @@ pub fn decide_start(
 }
 
 /// Returns a reason to wait if no member of the primary component can be this member's donor.
-fn donor_wait_reason(own: &Observation, allowed: &JoinAllowed, others: &[PeerStatus]) -> Option<WaitReason> {
+pub fn donor_wait_reason(own: &Observation, allowed: &JoinAllowed, others: &[PeerStatus]) -> Option<WaitReason> {
     if let Some(source) = &own.member_state.join.repair_source {
         return check_repair_source(own, others, source).err().map(WaitReason::RepairSourceUnusable);
     }

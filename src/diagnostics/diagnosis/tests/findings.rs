@@ -454,6 +454,22 @@ fn stopped_member_needs_an_sst_only_if_the_gcache_lacks_its_next_transaction() {
 }
 
 #[test]
+fn joiner_whose_donors_all_differ_needs_a_confirmation() {
+    let cached = |n| primary_of_two(n).with_wsrep(|w| w.local_cached_downto = Some(7));
+    let beside_differing = |third| all_reachable([cached(0).differing(), cached(1).differing(), third]);
+    let waits = || MemberFinding::DonorsDiffer(member_names(&[0, 1]));
+    let joins = MemberFinding::MemberDown(SupervisorPresence::Supervised("waits".into()));
+    assert_third_member_findings([
+        (beside_differing(empty_member(2)), waits(), "new disk"),
+        (beside_differing(down_member(2, 5)), waits(), "too far behind for IST"),
+        (beside_differing(down_member(2, 6)), joins, "an IST is enough"),
+        (all_reachable([cached(0).differing(), cached(1), empty_member(2)]), MemberFinding::NoData, "one donor agrees"),
+    ]);
+    let advice = diagnose_peers(&beside_differing(empty_member(2))).advice;
+    assert!(advice.first_steps_text().contains("galera-ctl repair --from MEMBER"), "{advice:?}");
+}
+
+#[test]
 fn hanging_logins_are_reported_in_seconds() {
     let hanging = primary_of_three(2).with(|o| o.sql = SqlProbe::Open { latency_ms: 12_500 });
     let diagnosis = diagnose_peers(&all_reachable([primary_of_three(0), primary_of_three(1), hanging]));

@@ -9,6 +9,8 @@ module Chaos
     FORCED_BOOTSTRAP = %r{galera-ctl bootstrap ([\w/-]+)(#{FORCING_OPTION}*)}
     REJOIN_CODES = %w[AheadOfCluster JoinRefused Inconsistent].freeze
     REJOINS_AUTOMATICALLY = 'quarantines its data and rejoins by SST'
+    # Matches the messages about a missing writer or donor, and captures the members that could be confirmed.
+    DIFFERING = /the data of (.*) is known to differ/
     # With these codes the cluster can be DOWN, but has a primary component to join.
     BLOCKED_WRITES_CODES = %w[NoWriter WritesStalled].freeze
     # The operator acts after this many consecutive diagnoses, INTERVAL seconds apart, recommend the same command.
@@ -29,7 +31,8 @@ module Chaos
     def diagnose
       vm = @lab.members.find { |m| @lab.vm(m).up? && File.symlink?(@lab.vm(m).vcap('jobs', 'mariadb')) } or return nil
       result = @lab.exec(vm, Faults::CTL, 'diagnose', '--json', limit: 40)
-      JSON.parse(result.out)['diagnosis']
+      report = JSON.parse(result.out)
+      report['diagnosis']&.merge('writer' => report.dig('overview', 'writer'))
     rescue JSON::ParserError
       @log.call("diagnose on #{vm}: #{result.status}: #{result}"[0, 400])
       nil
@@ -79,8 +82,24 @@ module Chaos
         return [:errand, advised['command'][/--instance (\S+)/, 1]] if advised
       end
       if diagnosis['class'] == 'degraded' || BLOCKED_WRITES_CODES.include?(diagnosis['code'])
-        member_action(diagnosis, commands)
+        confirmation(diagnosis, commands) || member_action(diagnosis, commands)
       end
+    end
+
+    # Confirms a differing member as the writer, and then the writer as the donor. As "NoWriter" in
+    # src/guide/troubleshooting/writes-hang.md says, that is only for when no member can return with the correct data.
+    def confirmation(diagnosis, commands)
+      joiners, others = diagnosis['members'].partition { |member| member['message'].match?(DIFFERING) }
+      message = [diagnosis, *joiners].map { |it| it['message'] }.grep(DIFFERING).first or return
+      differing = message[DIFFERING, 1].scan(%r{[\w-]+/\d+})
+      return unless others.all? { |member| differing.include?(member['name']) }
+
+      chosen = differing.include?(diagnosis['writer']) ? diagnosis['writer'] : differing.first
+      switchover = diagnosis.dig('advice', 'first_steps')[/galera-ctl switchover MEMBER --accept-differences/]
+      return [:confirm_writer, chosen, switchover.sub('MEMBER', chosen)] if switchover
+
+      repair = commands.find { |c| c['command'] == 'galera-ctl repair --from MEMBER' }
+      [:repair, repair['member'], repair['command'].sub('MEMBER', chosen)] if repair
     end
 
     def member_action(diagnosis, commands)
@@ -99,6 +118,7 @@ module Chaos
       when :forced then force_bootstrap(*arguments)
       when :errand then errand(*arguments)
       when :rejoin then abandon_data(*arguments)
+      when :confirm_writer then confirm_writer(*arguments)
       when :repair then repair(*arguments)
       when :start
         record_action("monit start mariadb on #{arguments.first}", @lab.monit(arguments.first, 'start', 'mariadb'))
@@ -110,6 +130,12 @@ module Chaos
       result = @lab.exec(node, Faults::CTL, 'bootstrap', node, *accepted.split, limit: 300)
       record_action("galera-ctl bootstrap #{node}#{accepted}", result)
       record_refusal("galera-ctl bootstrap #{node}#{accepted}", result) if refused?(result)
+    end
+
+    def confirm_writer(member, command)
+      result = @lab.exec(member, *command.split, limit: 120)
+      record_action(command, result)
+      record_refusal(command, result) if refused?(result)
     end
 
     def errand(instance)

@@ -271,7 +271,8 @@ module Chaos
 
     def recovery_method
       if @operator.actions.any?
-        kinds = @operator.actions.map { |action| action[/rejoin|repair|galera-ctl bootstrap|errand|monit|maintenance/] }
+        commands = /rejoin|repair|switchover|galera-ctl bootstrap|errand|monit|maintenance/
+        kinds = @operator.actions.map { |action| action[commands] }
         return "operator: #{kinds.uniq.join(', ').sub('galera-ctl bootstrap', 'forced bootstrap')}"
       end
       return 'never' unless @seconds

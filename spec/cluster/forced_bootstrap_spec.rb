@@ -6,7 +6,7 @@ require_relative '../../ci/chaos.d/operator'
 
 # Every refusal prints a command that works in that state. A simulated operator runs exactly what is printed; the
 # cluster must recover, and may lose only the data that the command named.
-RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
+RSpec.describe 'following the advice for a refused bootstrap or join', type: :cluster do
   ClusterSpec.with_lab(self, 'forced', ops: ClusterSpec::MINIMAL_WITH_PROXY)
 
   before { write(0, "before #{SecureRandom.hex(4)}") }
@@ -218,6 +218,26 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     lab.recreate(2, await: false)
     follow_advice(/./, needs_operator: false)
     expect_nothing_lost
+  end
+
+  it 'recovers when only a member that differs has kept its disk, by confirming it as the writer and the donor' do
+    wait('mysql/0 to be the writer') { ctl(0, 'switchover', 'mysql/0', limit: 120).ok? }
+    expect_nothing_lost
+    rows(1, "SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO ledger.entries VALUES ('only on mysql/1')")
+    ledger << 'only on mysql/1'
+    expect(ctl(0, 'check-data', '--table', 'ledger.entries', limit: 60).status).to eq(4)
+    [2, 0].each { |i| lab.stop(i) }
+    lab.recreate(2, lose_disk: true, await: false)
+    wait_diagnose_output('mysql/1', /needs an SST, but the data of mysql\/1 is known to differ/)
+    # The correct data can still return with mysql/0.
+    operator = Chaos::Operator.new(lab, ->(_) {}, confirmations: 1, interval: 0)
+    expect([operator.diagnose['code'], operator.step]).to eq(['NoWriter', false])
+
+    lab.recreate(0, lose_disk: true, await: false)
+    expect(follow_advice(/known to differ/).actions.first(2))
+      .to match(['galera-ctl switchover mysql/1 --accept-differences', start_with('galera-ctl repair --from mysql/1')])
+    expect_nothing_lost
+    wait_no_differences
   end
 
   def wait_diagnose_output(instance, pattern)

@@ -1,0 +1,63 @@
+# frozen_string_literal: true
+
+require_relative '../../ci/test.d/suites/statements.d/run'
+
+RSpec.describe 'the outcome of a statement', :gate, :patched do
+  scripts = YAML.safe_load_file(File.join(__dir__, 'support/statement_cases.yml'))
+
+  def self.with_servers(**options)
+    before(:context) { @player = Statements::ScriptPlayer.new(@servers = Replay::Servers.new(**options)) }
+    after(:context) { @servers&.remove }
+    before { @player.reset }
+  end
+
+  def self.it_plays(scripts)
+    scripts.each do |topic, script|
+      it("is the same on all members for #{topic}") { script.each_line(chomp: true) { |line| play(line) } }
+    end
+  end
+
+  # statement_cases.yml explains the syntax of a line.
+  def play(line)
+    session, text, expected = line.match(/\A(?:(\w+)> )?(.*?)(?: --> (.*))?\z/).captures
+    @player.play_step(Statements::Step.new(session || 'default', text))
+    outcome, finding = @player.outcomes.last, @player.finding
+    known = finding && Replay::KnownDifference.find(finding, Replay::Servers.build)
+    expect(finding && (known&.name || finding.to_s)).to eq(expected.to_s[/differs (.*)/, 1]), "#{line}\n#{finding}"
+
+    cause = expected.to_s[/\Arefused (.*)/, 1]
+    expect(outcome.error).to eq(cause ? 4165 : expected.to_i), "#{line}\n#{outcome}"
+    expect(outcome.message).to match(/\AGalera cannot replicate .*#{Regexp.escape(cause)}.*\. [A-Z].+\.\z/) if cause
+  end
+
+  context 'with optional primary keys' do
+    with_servers
+    it_plays scripts.fetch('optional primary keys')
+  end
+
+  context 'with the default guard settings' do
+    with_servers(options: %w[--wsrep-mode=STRICT_REPLICATION,REQUIRED_PRIMARY_KEY,DISALLOW_LOCAL_GTID])
+    it_plays scripts.fetch('the default guard settings')
+
+    # These servers cannot copy their files, so only an IST can bring the standby up to date.
+    it 'reaches a member that was down, even if the statement failed after an effect' do
+      ['CREATE TABLE dropped (id INT PRIMARY KEY)', 'CREATE TABLE replaced (id INT PRIMARY KEY)',
+       'admin> CREATE USER present'].each { |line| play(line) }
+      expect(@servers.synchronize).to be(true)
+      @servers.standby.stop('TERM')
+      client = @servers.writer.connect('admin', database: 'test')
+      errors = ['DROP TABLE dropped, missing', 'CREATE USER added, present', 'ALTER TABLE missing FORCE',
+                'CREATE OR REPLACE TABLE replaced (id INT PRIMARY KEY REFERENCES missing (id))',
+                'CREATE TABLE later (id INT PRIMARY KEY)'].map { |text| Replay::Outcome.of(client, text).error }
+      expect(errors).to eq([1051, 1396, 1146, 1005, 0])
+
+      @servers.standby.start
+      @servers.standby.wait_until_ready
+      expect(@servers.synchronize).to be(true)
+      expect(@servers.members.map { |it| it.query('SHOW TABLES FROM test') }).to all(eq([['later']]))
+      expect(@servers.members.map { |it| it.account?('added') }).to eq([true, true])
+    ensure
+      client&.close
+    end
+  end
+end

@@ -52,19 +52,15 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     expect(on_each_member('SHOW TRIGGERS FROM shop')).to all(be_empty)
   end
 
-  it 'refuse with errors whose number leads to a runbook that quotes them' do
+  it 'refuse with errors whose number leads to a runbook that quotes them', :patched do
     errors = ['CREATE TABLE t (id INT)', 'CREATE VIEW v AS SELECT 1', 'DROP PROCEDURE IF EXISTS p', "XA START 'x'",
-              'CREATE SEQUENCE s'].map { |sql| as_app(sql).err }
+              'CREATE DEFINER = someone EVENT e ON SCHEDULE EVERY 1 DAY DO DO 1'].map { |sql| as_app(sql).err }
     errors << lab.exec(
       0, *%w[mariadb --no-defaults --skip-ssl --host=sql.mariadb-galera.internal --user=app --password=secret]
     ).err
     numbers = errors.map { |error| error[/ERROR (\d+)/, 1] }
-    expect(numbers).to eq(%w[4165 1142 1370 1235 1235 1045])
+    expect(numbers).to eq(%w[4165 1142 1370 1235 1227 1045])
     numbers.zip(errors) { |number, error| expect(error).to include(ctl(0, 'runbook', number).out[/"(.+?)"/, 1]) }
-    expect(error_of(
-             'CREATE SEQUENCE gaps INCREMENT BY 0; CREATE SEQUENCE uncached NOCACHE; ' \
-             'DO NEXTVAL(gaps), NEXTVAL(uncached)'
-           )).to be_nil
   end
 
   it "allow what Cloud Foundry's migrations do, with the settings of its ops file", :gate do
@@ -197,11 +193,13 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
   end
 
   it 'compare a table soon after DDL, and advise creating a differing routine again' do
-    rows(writer, 'CREATE PROCEDURE shop.p() DO 1; ALTER PROCEDURE shop.p SQL SECURITY INVOKER')
+    locally = 'SET wsrep_on = OFF, sql_log_bin = OFF'
+    rows(writer, "CREATE PROCEDURE shop.p() DO 1; #{locally}; ALTER PROCEDURE shop.p SQL SECURITY INVOKER")
     wait('the advice', 30) { ctl(0, 'status').text.match?(/no SST is needed.*galera-ctl repair/m) }
     rows(writer, 'DROP PROCEDURE IF EXISTS shop.p')
-    as_app("SET time_zone = '+02:00'; CREATE TABLE tickets (id INT PRIMARY KEY, at DATETIME) SELECT 1 AS id, " \
-           'NOW() AS at; ALTER TABLE tickets MODIFY at TIMESTAMP NULL')
+    rows(writer, "CREATE TABLE shop.tickets (id INT PRIMARY KEY) SELECT 1 AS id, 1 AS n; #{locally}; " \
+                 'UPDATE shop.tickets SET n = 2')
+    rows(writer, 'ALTER TABLE shop.tickets MODIFY n BIGINT')
     wait('the difference', 200) do
       sleep(2) && observation(0).dig('consistency', 'differences').to_s.include?('shop.tickets')
     end

@@ -122,11 +122,13 @@ RSpec.describe 'recovery targets', type: :cluster do
   it 'lists CREATE TABLE ... AS SELECT with and without rows' do
     insert(1..3)
     rows(0, "USE #{database}; CREATE TABLE copy (id INT PRIMARY KEY) AS SELECT id FROM t")
-    rows(0, "USE #{database}; CREATE OR REPLACE TABLE copy (id INT PRIMARY KEY) AS SELECT id FROM t WHERE id < 0")
+    rows(0, "USE #{database}; DROP TABLE copy; SET div_precision_increment = 9; " \
+            'CREATE OR REPLACE TABLE copy (id INT PRIMARY KEY) AS SELECT id FROM t WHERE id < 0')
     archived(name)
     summaries = transactions(name, '--table', "#{database}.copy").map { |entry| entry['summary'] }
     expect(summaries)
-      .to match([/^CREATE TABLE `copy`.*, INSERT #{database}.copy \(3 rows\)$/, /^CREATE OR REPLACE TABLE `copy`/])
+      .to match([/^CREATE TABLE `copy`.*, INSERT #{database}.copy \(3 rows\)$/, /^DROP TABLE `copy`/,
+                 /^CREATE (OR REPLACE )?TABLE `copy`/])
   end
 
   it 'refuses to stop at the end of an older binlog chain unless the backup is named' do

@@ -35,10 +35,12 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     session&.close
   end
 
-  it "keeps the members identical with the user guide's procedures" do
-    existing_columns, copy = guide('Add a primary key')
+  it "keeps the members identical with the user guide's procedures", :patched do
+    existing_columns, numbered, copy = guide('Add a primary key')
     create_keyless_table('shop.log')
     rows(0, "#{existing_columns} RENAME TABLE shop.log TO shop.keyed_log")
+    create_keyless_table('shop.log')
+    rows(0, "#{numbered} RENAME TABLE shop.log TO shop.numbered_log")
     create_keyless_table('shop.log')
     expect(rows(0, guide('UnsafeTables', page: 'troubleshooting/warnings.md').join)).to eq([%w[shop log InnoDB]])
     rows(0, copy)
@@ -111,32 +113,35 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     expect(value(2, 'SELECT COUNT(*) FROM shop.large')).to eq('491')
   end
 
-  it 'detects rows that differ after statements from public bug reports' do
+  it 'prevents the differences from public bug reports, even without the guard settings', :patched do
     create_keyless_table('shop.numbered')
     rows(0, 'ALTER TABLE shop.numbered ADD id INT AUTO_INCREMENT PRIMARY KEY FIRST')
+    rows(0, 'CREATE TABLE shop.cache (id INT PRIMARY KEY) ENGINE=MEMORY; INSERT INTO shop.cache VALUES (1)')
+    # https://github.com/mariadb-corporation/mysql-wsrep/issues/366 and https://github.com/Cacti/cacti/issues/725
+    refused = ['ALTER TABLE shop.numbered ADD token CHAR(36) DEFAULT (UUID())', 'ALTER TABLE shop.cache ENGINE=InnoDB']
+    expect(refused.map { |statement| lab.sql(0, statement).err }).to all(include('ERROR 4165'))
+    rows(0, 'DROP TABLE shop.cache')
+    expect_identical_members
+  end
+
+  it 'detects rows that differ after statements from public bug reports' do
     statements = {
-      # https://github.com/mariadb-corporation/mysql-wsrep/issues/366
-      'uuid_default' => ['InnoDB', 'ALTER TABLE uuid_default ADD token CHAR(36) DEFAULT (UUID())'],
       # https://github.com/mariadb-corporation/mysql-wsrep/issues/70
-      'myisam_rows' => ['MyISAM', 'DO 0'],
-      # https://github.com/Cacti/cacti/issues/725
-      'converted' => ['MEMORY', 'ALTER TABLE converted ENGINE=InnoDB'],
+      'myisam_rows' => 'DO 0',
       # https://github.com/mariadb-corporation/mysql-wsrep/issues/15
-      'procedure_rows' => [
-        'MyISAM',
+      'procedure_rows' =>
         'TRUNCATE procedure_rows; CREATE PROCEDURE fill(i INT) INSERT INTO procedure_rows VALUES (i); CALL fill(1)'
-      ]
     }
-    statements.each do |table, (engine, statement)|
+    statements.each do |table, statement|
       rows(0,
-           "USE shop; CREATE TABLE #{table} (id INT PRIMARY KEY) ENGINE=#{engine}; " \
+           "USE shop; CREATE TABLE #{table} (id INT PRIMARY KEY) ENGINE=MyISAM; " \
            "INSERT INTO #{table} VALUES (1), (2); #{statement}")
     end
 
     expect(check_data).not_to be_ok
     known = read_state(1, 'differences').fetch('differences')
     expect(known.map { |difference| difference['object'] })
-      .to match_array(['numbered', *statements.keys].map { |table| "table shop.#{table}" })
+      .to match_array(statements.keys.map { |table| "table shop.#{table}" })
     wait('status to report the difference') { status_text.include?('MembersDiffer') }
 
     rows(0, 'DROP DATABASE shop')
@@ -146,14 +151,13 @@ RSpec.describe 'schema changes and imports', type: :cluster do
     expect_identical_members
   end
 
-  it 'detects definitions that differ after statements from public bug reports' do
+  it 'detects an account and a table that were changed on one member' do
     rows(0, 'CREATE USER clerk; CREATE TABLE shop.prices (id INT PRIMARY KEY)')
     # https://github.com/phpmyadmin/phpmyadmin/pull/13737 and https://github.com/dbeaver/dbeaver/issues/3549
     rows(0,
          "UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', PASSWORD('new')) " \
          "WHERE User = 'clerk'; FLUSH PRIVILEGES")
-    # DDL is replicated without its session variables, as in https://github.com/percona/percona-xtradb-cluster/pull/2366
-    rows(0, "SET time_zone = '+05:00'; ALTER TABLE shop.prices ADD since TIMESTAMP DEFAULT '2020-01-01 12:00:00'")
+    rows(0, 'SET wsrep_on = OFF, sql_log_bin = OFF; ALTER TABLE shop.prices ADD since DATE')
 
     wait('status to name the account and the table') do
       status_text.then { |text| %w[MembersDiffer clerk shop.prices].all? { |word| text.include?(word) } }

@@ -117,6 +117,7 @@ uncached-sequence:
     SELECT NEXTVAL(tickets)
 
 call-with-writing-argument:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_rows, last_statement: '\Acall\s+\w+\s*\(.*\w\s*\(', schema: 'FUNCTION test\.'}
   cases:
@@ -136,12 +137,17 @@ call-with-writing-argument:
 no-primary-key:
   patterns:
   - {kind: hang, statement: '\A(update|delete)', schema: '\A(?!.*PRIMARY KEY)'}
-  - {kind: removed, statement: '\A(update|delete)', detail: 'standby: error 1032', schema: '\A(?!.*PRIMARY KEY).*SPATIAL KEY'}
   cases:
   - |
     CREATE TABLE readings (n INT, value INT)
     INSERT INTO readings SELECT seq, 0 FROM seq_1_to_60000
     UPDATE readings SET value = 1
+
+spatial-index-without-primary-key:
+  builds: [debian-10.11, debian-11.8]
+  patterns:
+  - {kind: removed, statement: '\A(update|delete)', detail: 'standby: error 1032', schema: '\A(?!.*PRIMARY KEY).*SPATIAL KEY'}
+  cases:
   - |
     CREATE TABLE places (position POINT NOT NULL, SPATIAL KEY (position))
     INSERT INTO places VALUES (POINT(1, 1))
@@ -182,6 +188,7 @@ ddl-timeout:
     ALTER TABLE orders ADD note CHAR(200) DEFAULT 'none', ALGORITHM = COPY
 
 ddl-refused-by-session-setting:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, detail: '\Awriter: error (1005|1118|1478)', settings: innodb_strict_mode}
   - {kind: removed, detail: '\Awriter: error 4119', settings: system_versioning_alter_history}
@@ -192,6 +199,7 @@ ddl-refused-by-session-setting:
     CREATE TABLE orders (id INT PRIMARY KEY) ROW_FORMAT = DYNAMIC KEY_BLOCK_SIZE = 4
 
 ddl-denied-after-replication:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\A(?!insert|replace|update|delete|select|load|commit)', detail: '\Awriter: error (1044|1142|1227|1370|1698)'}
   cases:
@@ -202,6 +210,7 @@ ddl-denied-after-replication:
     GRANT auditor TO admin
 
 ddl-under-lock-tables:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, after_error: true, detail: '\Awriter: error (1099|1100|1192)'}
   - {kind: error, last_statement: '\Adrop', detail: '\Aplain: error 1099.*writer: error 1100'}
@@ -241,6 +250,7 @@ ddl-on-read-only-server:
     SET PASSWORD = PASSWORD('secret')
 
 generated-values-in-ddl:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - kind: member_rows
     last_statement: '\Aalter\s+table.*\badd\b.*(default[^,]*(@|\b(uuid\w*|rand|\w*user|now|current_timestamp)\s*\(|current_user)|auto_increment)'
@@ -269,6 +279,7 @@ generated-values-in-ddl:
     UPDATE customers SET token = UUID() WHERE token IS NULL
 
 ddl-with-temporary-table:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: [removed, member_definitions], last_statement: '\Arename\s+table', detail: 'standby: error 1146|(standby|writer): missing', schema: temporary}
   - {kind: removed, detail: '\Awriter: error (1352|1361|1733)'}
@@ -287,6 +298,7 @@ ddl-with-temporary-table:
     ALTER TABLE draft RENAME final
 
 other-session-settings:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, detail: PAGE_COMPRESSED, settings: innodb_compression_default}
   - {kind: member_definitions, detail: 'standby: [^\n]*utf8mb3.*writer: [^\n]*utf8mb4', settings: old_mode}
@@ -361,6 +373,7 @@ partitioned-copy-stays-on-writer:
     INSERT INTO archive SELECT 1
 
 failed-copy-or-replacement:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, last_statement: '\Acreate\s+or\s+replace\s+table.*\bselect\b', detail: 'writer: missing'}
   - {kind: member_rows, last_statement: '\Acreate\s+table.*\bselect\b.*\w\(', schema: 'FUNCTION test\.'}
@@ -381,6 +394,7 @@ failed-copy-or-replacement:
     INSERT INTO buyers SELECT 1 UNION ALL SELECT 1
 
 copy-without-default-null:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, last_statement: '\Acreate\s.*\bselect\b', detail: '\nstandby: (  `[^\n]*?) DEFAULT NULL[^\n]*\nwriter: \1(?![^\n]*DEFAULT NULL)(,| /|$)'}
   cases:
@@ -389,6 +403,7 @@ copy-without-default-null:
     CREATE TABLE latest (PRIMARY KEY (customer)) SELECT customer, MAX(id) AS last FROM orders GROUP BY customer
 
 alter-routine:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, last_statement: '\A(alter\s+(procedure|function)|execute)', detail: '\A(PROCEDURE|FUNCTION)'}
   cases:
@@ -401,6 +416,7 @@ alter-routine:
     CREATE OR REPLACE PROCEDURE nightly() SQL SECURITY INVOKER DO 1
 
 alter-view:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, last_statement: '\Aalter\s.*view', detail: '\AVIEW[^\n]*\nstandby: (suid|definer_user)='}
   cases:
@@ -416,6 +432,7 @@ alter-view:
     CREATE OR REPLACE SQL SECURITY INVOKER VIEW recent AS SELECT 2
 
 prepared-ddl:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\Aexecute\s', detail: '\Awriter: error (1047|1205|1537|4032)'}
   cases:
@@ -433,6 +450,7 @@ prepared-ddl:
     EXECUTE IMMEDIATE 'CREATE OR REPLACE TABLE archive LIKE orders'
 
 event-ddl:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\Acall', detail: "standby: error 1064.*Query: 'ALTER DEFINER"}
   - {kind: removed, last_statement: '\Acreate\s+event.*@', detail: 'standby: error 1525'}
@@ -447,6 +465,7 @@ event-ddl:
     CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY STARTS @tomorrow DO DO 1
 
 own-account:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, detail: "\\Awriter: OK\\nstandby: error (1396.*current_user|1133.*SET password)"}
   cases:
@@ -458,6 +477,7 @@ own-account:
     admin> ALTER USER bob IDENTIFIED BY 'secret'
 
 system-table-rows:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, last_statement: '\A(insert|update|delete)\s.*mysql\.'}
   cases:
@@ -465,6 +485,7 @@ system-table-rows:
     admin> UPDATE mysql.db SET Select_priv = 'N' WHERE Db = 'd_'
 
 discard-tablespace:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_rows, statement: 'discard\s+tablespace', detail: 'writer: error (1030|1814)'}
   cases:
@@ -473,6 +494,7 @@ discard-tablespace:
     ALTER TABLE orders DISCARD TABLESPACE
 
 rewritten-routine-text:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: removed, last_statement: '\Acreate\s+(procedure.*\bend\s+\w+\.\w+|trigger.*/\*!)', detail: '\Awriter: OK\nstandby: error 1064'}
   cases:
@@ -483,6 +505,7 @@ rewritten-routine-text:
 # ---- System-versioned tables ----
 
 versioned-history:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_rows, last_statement: '\Aalter\s+table.*add\s+system\s+versioning'}
   - {kind: member_rows, statement: '\A(update|delete)', schema: 'ON (DELETE|UPDATE) (CASCADE|SET NULL).*WITH SYSTEM VERSIONING'}
@@ -511,6 +534,7 @@ versioned-history:
     DELETE HISTORY FROM prices
 
 automatic-history-partitions:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: member_definitions, detail: 'writer: [^\n]*PARTITION', schema: 'PARTITION BY SYSTEM_TIME[^\n]* AUTO'}
   - {kind: removed, last_statement: 'drop\s+partition', detail: 'standby: error 4128', schema: 'PARTITION BY SYSTEM_TIME[^\n]* AUTO'}
@@ -521,7 +545,142 @@ automatic-history-partitions:
     LOCK TABLES prices WRITE
     UNLOCK TABLES
 
+# ---- Results that are equal on all members, but not as on one server ----
+
+rows-numbered-by-content:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: rows, last_statement: '\balter\s+(online\s+)?(ignore\s|table\s.*\b(auto_increment|serial)\b)'}
+  # The table is copied, so the statement counts its rows.
+  - {kind: result, last_statement: '\balter\s.*\b(auto_increment|serial|ignore|default)\b', detail: '\Aplain: affected 0,.*\nwriter: affected [1-9]'}
+  cases:
+  - |
+    CREATE TABLE visits (page INT)
+    INSERT INTO visits VALUES (2), (1)
+    ALTER TABLE visits ADD id INT AUTO_INCREMENT PRIMARY KEY
+  - |
+    CREATE TABLE visits (page INT, visitor INT)
+    INSERT INTO visits VALUES (1, 2), (1, 1)
+    ALTER IGNORE TABLE visits ADD PRIMARY KEY (page)
+
+copy-with-default-null:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: definitions, last_statement: '\bcreate\s.*\b(select|values)\b', detail: '\nplain: (  `[^\n]*?)(,| /|$)[^\n]*\nwriter: \1 DEFAULT NULL'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY, customer INT NOT NULL)
+    CREATE TABLE latest (PRIMARY KEY (customer)) SELECT customer, MAX(id) AS last FROM orders GROUP BY customer
+
+ddl-without-session-limits:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, last_statement: '\b(create|alter|drop)\s', detail: '\Aplain: error (1038|1290 [^\n]*max-session-mem-used).*\nwriter: OK'}
+  cases:
+  - |
+    CREATE TABLE notes (id INT PRIMARY KEY, title TEXT, body TEXT)
+    INSERT INTO notes VALUES (1, 'a', 'b')
+    SET sort_buffer_size = 1024, max_sort_length = 60000
+    ALTER TABLE notes DROP PRIMARY KEY, ORDER BY title, body
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    SET STATEMENT max_session_mem_used = 100000 FOR ALTER TABLE orders ADD total INT, ALGORITHM = COPY
+
 # ---- Refusals and errors, which change nothing ----
+
+refused-default:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 \(Galera cannot replicate the new column '}
+  cases:
+  - |
+    CREATE TABLE customers (id INT PRIMARY KEY)
+    INSERT INTO customers VALUES (1)
+    ALTER TABLE customers ADD rank DOUBLE DEFAULT (RAND())
+
+refused-copy:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*SELECT (for the existing table|with a function that writes)'}
+  cases:
+  - |
+    CREATE TABLE buyers (id INT PRIMARY KEY)
+    CREATE OR REPLACE TABLE buyers (PRIMARY KEY (id)) SELECT 1 AS id
+
+refused-unprintable-copy:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*SHOW CREATE TABLE cannot print'}
+  cases:
+  - |
+    CREATE TABLE flags (id INT PRIMARY KEY, mask VARBINARY(2) DEFAULT X'FF00') SELECT 1 AS id
+  instead:
+  - |
+    CREATE TABLE flags (id INT PRIMARY KEY, mask VARBINARY(2) DEFAULT X'FF00')
+    INSERT INTO flags (id) SELECT 1
+
+refused-parameters:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*parameters in DDL after a change'}
+  cases:
+  - |
+    PREPARE creation FROM 'CREATE TABLE notes (id INT PRIMARY KEY, body TEXT DEFAULT ?)'
+    SET sql_mode = NO_BACKSLASH_ESCAPES
+    EXECUTE creation USING 'none'
+
+refused-history:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*(a cascade into the system-versioned|versioning by transaction ID|history partitions with| in (INTERVAL|STARTS): )'}
+  cases:
+  - |
+    CREATE TABLE prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME LIMIT 100 PARTITIONS 3
+
+refused-system-table-write:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: "writer: error 4165 [^\n]*a write to the \\w+ table 'mysql\\."}
+  cases:
+  - |
+    admin> DELETE FROM mysql.db WHERE Db = 'd_'
+
+refused-tablespace:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*DISCARD or IMPORT TABLESPACE'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    ALTER TABLE orders IMPORT TABLESPACE
+
+refused-schedule:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]* in the schedule of an event'}
+  cases:
+  - |
+    SET @days = 2
+    CREATE EVENT nightly ON SCHEDULE EVERY @days DAY DO DO 1
+
+refused-temporary-table:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]* is a temporary table, which the other members lack'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
+    RENAME TABLE draft TO final, orders TO sales
+
+refused-utf8:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*the name utf8', settings: old_mode}
+  cases:
+  - |
+    SET old_mode = ''
+    CREATE DATABASE db2 CHARSET utf8
 
 ddl-outlasts-timeout:
   builds: [shipped-10.11, shipped-11.8]
@@ -555,11 +714,13 @@ other-engines:
   - {kind: error, detail: 'writer: error 4165', schema: '\) ENGINE=(?!InnoDB)'}
   - {kind: error, detail: 'writer: error 4165', settings: 'storage_engine\s*=\s*\W?(merge|mrg)'}
   - {kind: error, detail: 'writer: error 1235 [^\n]*non-InnoDB'}
+  - {kind: error, detail: 'writer: error 4165 [^\n]*(a table like|the conversion of) '}
   cases:
   - |
     CREATE TABLE cache (id INT PRIMARY KEY) ENGINE = MyISAM
 
 altering-temporary-table-of-other-engine:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: error, last_statement: '\Aalter\s+table', detail: '\Aplain: OK\nwriter: error 4165', schema: 'create\s+(or\s+replace\s+)?temporary'}
   cases:
@@ -575,6 +736,7 @@ xa-transactions:
     XA START 'transfer'
 
 cached-sequence:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: error, detail: 'writer: error 1235 [^\n]*CACHE without INCREMENT BY 0'}
   cases:
@@ -592,7 +754,6 @@ sequence-as-table:
   patterns:
   - {kind: error, detail: 'writer: error 4165', last_statement: '\A(alter|insert|update|delete)\s', schema: SEQUENCE=1}
   - {kind: error, detail: 'writer: error 1235 [^\n]*LOCK TABLE on SEQUENCE'}
-  - {kind: error, detail: 'writer: error 1030 \(Got error 122', last_statement: 'next\s*val|setval|\Ainsert'}
   cases:
   - |
     CREATE SEQUENCE tickets NOCACHE
@@ -600,11 +761,18 @@ sequence-as-table:
   - |
     CREATE SEQUENCE tickets NOCACHE
     ALTER TABLE tickets RENAME numbers
+
+temporary-sequence:
+  builds: [debian-10.11, debian-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 1030 \(Got error 122', last_statement: 'next\s*val|setval|\Ainsert'}
+  cases:
   - |
     CREATE TEMPORARY SEQUENCE tickets NOCACHE
     SELECT NEXTVAL(tickets)
 
 refused-views:
+  builds: [debian-10.11, debian-11.8]
   patterns:
   - {kind: error, detail: 'writer: error 4165', last_statement: '\A(create|alter)\s.*\bview\b'}
   - {kind: error, detail: 'writer: error 4165', last_statement: '\Aexecute\s+immediate\s.*\bview\b'}
@@ -626,16 +794,14 @@ refused-views:
 
 versioned-copy:
   patterns:
-  - {kind: error, detail: 'writer: error 1235 [^\n]*SYSTEM VERSIONING'}
+  - {kind: error, detail: 'writer: error (1235 [^\n]*SYSTEM VERSIONING|4165 [^\n]*SELECT for the system-versioned table)'}
   cases:
   - |
     CREATE TABLE prices (PRIMARY KEY (id)) WITH SYSTEM VERSIONING SELECT 1 AS id
 
-exotic-results:
+prepared-again-under-lock-tables:
+  builds: [debian-10.11, debian-11.8]
   patterns:
-  - {kind: error, last_statement: '\Acreate\s+temporary\s.*\bjoin\b', detail: '\Aplain: error 1292.*writer: OK'}
-  - {kind: error, last_statement: '\Adrop\s+table', detail: 'writer: error 1267', settings: ucs2}
-  - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
   - {kind: result, last_statement: '\Aexecute\s', detail: '\Aplain: \n', schema: 'VIEW `'}
   - {kind: error, last_statement: '\Aexecute\s', detail: '\Aplain: OK.*writer: error 1213', schema: 'VIEW `'}
   cases:
@@ -649,6 +815,16 @@ exotic-results:
     CREATE VIEW recent AS SELECT id + 1 AS id FROM orders
     LOCK TABLES recent READ, orders READ
     EXECUTE list
+
+exotic-results:
+  patterns:
+  - {kind: error, last_statement: '\Acreate\s+temporary\s.*\bjoin\b', detail: '\Aplain: error 1292.*writer: OK'}
+  - {kind: error, last_statement: '\Adrop\s+table', detail: 'writer: error 1267', settings: ucs2}
+  - {kind: error, last_statement: '\Aexecute\s.*\busing\s', detail: '\Aplain: error 4032.*writer: error 1064'}
+  # One server ignores the password.
+  - {kind: definitions, last_statement: '\balter\s+user\s.*\bcurrent_user\b.*\bidentified\b', detail: '\AACCOUNT'}
+  - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
+  cases:
   - |
     CREATE TABLE stock (item INT, shelf INT, KEY (item, shelf))
     CREATE TABLE wanted (item INT)

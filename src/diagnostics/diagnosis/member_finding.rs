@@ -549,11 +549,9 @@ fn format_queue_suffix(queue: u64) -> String {
 /// Returns the error number, with the usual cause if the error is one that makes DDL fail on some members only.
 pub(super) fn describe_ddl_error(error: u16) -> String {
     let cause = match error {
-        1099 | 1100 | 1192 => ": the session had run LOCK TABLES",
         1317 => ": the statement was interrupted",
         // Only on a server without the release's patches.
         1969 => ": max_statement_time was exceeded",
-        1227 | 1698 => ": the client lacked a privilege, so check the definers and role grants that it created",
         1021 | 1114 | 1878 => ": a disk is full",
         _ => "",
     };

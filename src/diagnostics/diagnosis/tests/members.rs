@@ -528,8 +528,6 @@ fn removed_member_reports_why_it_left() {
 #[test]
 fn ddl_error_is_explained_if_it_can_occur_on_some_members_only() {
     let rows = [
-        (1227, "error 1227: the client lacked a privilege, so check the definers and role grants that it created"),
-        (1100, "error 1100: the session had run LOCK TABLES"),
         (1317, "error 1317: the statement was interrupted"),
         (1114, "error 1114: a disk is full"),
         (1064, "error 1064"),

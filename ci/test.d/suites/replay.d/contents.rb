@@ -45,7 +45,7 @@ module Replay
         key = [path, File.stat(File.join(@server.data_dir, path)).then { |stat| [stat.ino, stat.ctime, stat.size] }]
         [key, @files[key] || read_file(path)]
       end
-      objects = OBJECT_QUERIES.flat_map { |query| @server.query(query) }.to_h { |name, *rest| [name, rest.join("\n")] }
+      objects = read_objects.to_h { |name, *rest| [name, rest.join("\n")] }
       @definitions = @files.values.to_h.merge(objects)
     end
 
@@ -79,6 +79,12 @@ module Replay
       # For a sequence without its tablespace, CHECKSUM TABLE sends more packets after its error.
       @server.reconnect
       [["error #{e.error_number}"] * 2]
+    end
+
+    def read_objects
+      @server.query(OBJECT_QUERIES.join(';'))
+    rescue Mysql2::Error => e
+      raise e.error_number == LOCK_WAIT_TIMEOUT ? Locked : e
     end
 
     def read_file(path)

@@ -29,7 +29,15 @@ module Replay
     def error_log_size = File.size(error_log_path)
     def error_log(offset = 0) = File.binread(error_log_path, nil, offset)
     def crashed? = error_log.match?(/got signal|Assertion/)
-    def inconsistent? = error_log.match?(/inconsisten(t|cy) (by|with|detected)/i)
+
+    # This is asked after each statement, so it reads only the lines that are new.
+    def inconsistent?
+      unread = error_log(@checked_log_size)
+      return true if unread.match?(/inconsisten(t|cy) (by|with|detected)/i)
+
+      @checked_log_size += (unread.rindex("\n") || -1) + 1
+      false
+    end
 
     def create_data_dir
       Lab.run!("#{@package}/bin/mariadb-install-db", *arguments, "--basedir=#{@package}", '--skip-test-db')
@@ -38,6 +46,7 @@ module Replay
     # Starts the server, on a copy of the data directory `from` if that is given. The server ends with this process.
     def start(from: nil)
       FileUtils.rm_f(error_log_path)
+      @checked_log_size = 0
       FileUtils.rm_rf(data_dir).then { FileUtils.cp_r(from, data_dir) } if from
       # The server finds its SST script by PATH.
       @pid = Process.spawn({ 'PATH' => "#{__dir__}:#{ENV.fetch('PATH')}" }, 'setpriv', '--pdeathsig', 'KILL',
@@ -87,9 +96,11 @@ module Replay
       @admin = connect('root', init_command: "SET lock_wait_timeout = 0, time_zone = '+00:00'")
     end
 
-    # Runs a statement as the administrator, and returns its rows as binary strings. Never waits for a table lock.
+    # Runs statements as the administrator, and returns all their rows as binary strings. Never waits for a table lock.
     def query(statement, attempts: 3)
-      @admin.query(statement).to_a.map { |row| row.map { |value| value&.b } }
+      results = [@admin.query(statement)]
+      results << @admin.store_result while @admin.next_result
+      results.flat_map(&:to_a).map { |row| row.map { |value| value&.b } }
     rescue Mysql2::Error => e
       # An applier aborts the queries that are in the way of its DDL.
       e.error_number == DEADLOCK && (attempts -= 1).positive? ? retry : raise

@@ -8,15 +8,15 @@ module Statements
   # The writer gets each statement first. If the cluster refuses it, the plain server does not get it. The usual
   # comparison then shows whether the refusal has changed anything, and the script can continue.
   class ScriptPlayer < Replay::Player
-    # ER_GALERA_REPLICATION_NOT_SUPPORTED and ER_NOT_SUPPORTED_YET.
-    REFUSALS = [4165, 1235].freeze
+    # The errors with which a cluster refuses a statement, and what tells them from the same errors of one server.
+    REFUSALS = { 4165 => 'Galera', 1235 => 'Galera', 1148 => 'streaming replication' }.freeze
     # A wrong password, an account for another user of the system, an expired password, and a locked account.
     DENIED_LOGINS = [1045, 1698, 1820, 1862, 4151].freeze
 
     # The script's steps so far, and the writer's Outcome for each.
     attr_reader :steps, :outcomes
 
-    def self.refusal?(outcome) = REFUSALS.include?(outcome.error) && outcome.message.include?('Galera')
+    def self.refusal?(outcome) = REFUSALS.key?(outcome.error) && outcome.message.include?(REFUSALS[outcome.error])
 
     def finding = findings.find(&:about_members?) || findings.first
     def definitions = @contents[:plain].definitions

@@ -15,11 +15,14 @@ module Statements
     LOCKING = /\A(LOCK TABLES|BEGIN\z|SET autocommit = 0)/
     RELEASING = /\A(UNLOCK TABLES|COMMIT|ROLLBACK|SET autocommit = 1)\z/
 
-    # Whether a session sends a statement while another may hold locks. One thread plays all sessions, so that statement
-    # could wait forever.
+    # Whether a session sends more than an INSERT while another may hold locks. One thread plays all sessions, so that
+    # statement could wait forever.
     def self.overlap?(steps)
-      steps.chunk(&:session).to_a[..-2].any? do |_, own|
-        own.map(&:text).grep(Regexp.union(LOCKING, RELEASING)).last&.match?(LOCKING)
+      holders = []
+      steps.any? do |step|
+        holders |= [step.session] if step.text.match?(LOCKING)
+        holders -= [step.session] if step.text.match?(RELEASING)
+        (holders - [step.session]).any? && !step.text.start_with?('INSERT')
       end
     end
 

@@ -23,7 +23,7 @@ module Statements
         text: ['UUID()', 'USER()', 'CURRENT_USER()', 'CURRENT_ROLE()', 'DATABASE()', 'VERSION()', '@s', '@@time_zone',
                "DAYNAME('2020-02-02')", "DATE_FORMAT(NOW(), '%Y %M')", "CONCAT('é', 1 / 3)", "CHARSET('a')",
                "COLLATION(CONVERT('a' USING utf8mb4))", "HEX(AES_ENCRYPT('a', 'b'))", 'FORMAT(1234.5, 1)', 'NOW(6)',
-               "REGEXP_REPLACE('a b', 'A.', 'c')", 'CAST(1 AS CHAR)', "LENGTH(REPEAT('x', 2000))"],
+               "REGEXP_REPLACE('a b', 'A.', 'c')", 'CAST(1 AS CHAR)', "LENGTH(REPEAT('x', 2000))", "X'FF00'"],
         time: ['NOW()', 'NOW(6)', 'CURRENT_TIMESTAMP(3)', 'SYSDATE(6)', 'UTC_TIMESTAMP(6)', 'CURDATE()', 'CURTIME(6)',
                'FROM_UNIXTIME(86400)', 'NOW(6) + INTERVAL 1 SECOND', "'2001-01-01 10:00:00.9999999'"],
         json: ['JSON_ARRAY()', "JSON_OBJECT('at', NOW(6))"], uuid: ['UUID()', 'SYS_GUID()']
@@ -38,7 +38,7 @@ module Statements
       def value(family, index = number(1..9))
         case family
         when :number then index.to_s
-        when :text then "'#{pick('', '', '', 'é', 'A', "it''s", '\\\\')}#{index}'"
+        when :text then "'#{pick('', '', '', 'é', '😀', 'A', "it''s", '\\\\')}#{index}'"
         when :time then "'#{2000 + (index % 30)}-03-04 05:06:07#{pick('', '.654321')}'"
         when :choice then pick("'a'", "'b'")
         when :json then "'[#{index}]'"
@@ -52,6 +52,7 @@ module Statements
       def expression(family, others = [])
         column = pick(others.select { |it| family_of(it) == family })&.name
         return "NEXTVAL(#{old_name('SEQUENCE')})" if family == :number && exists?('SEQUENCE') && chance?(25)
+        return "DEFAULT(#{column})" if column && chance?(8)
         return column_expression(family, column) if column && chance?(40)
 
         pick(EXPRESSIONS.fetch(family) { value(family) })

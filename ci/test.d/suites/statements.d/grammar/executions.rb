@@ -7,7 +7,7 @@ module Statements
       WAYS = { as_text: 55, with_statement_settings: 8, prepared: 8, immediately: 7, in_procedure: 8, in_block: 3,
                in_batch: 4, with_comments: 7 }.freeze
       # A handler must not hide a refusal, because the plain server would then get the statement.
-      HANDLERS = 'DECLARE EXIT HANDLER FOR 4165, 1235 RESIGNAL; DECLARE CONTINUE HANDLER FOR %s BEGIN END;'
+      HANDLERS = 'DECLARE EXIT HANDLER FOR 4165, 1235, 1148 RESIGNAL; DECLARE CONTINUE HANDLER FOR %s BEGIN END;'
 
       private
 

@@ -6,7 +6,7 @@ module Statements
     # statements, and mostly the steps that leave it.
     module Situations
       SITUATIONS = { ordinarily: 50, with_settings: 22, under_table_locks: 9, with_temporary_table: 9,
-                     in_transaction: 5, in_oracle_mode: 4 }.freeze
+                     in_transaction: 5, with_interleaved_rows: 3, in_oracle_mode: 4 }.freeze
 
       private
 
@@ -60,6 +60,18 @@ module Statements
           play(insert_rows)
           some_statements(1..2)
         end
+      end
+
+      # Without a primary key, the writer stores these rows in the order of insertion, and the standby as they commit.
+      def with_interleaved_rows
+        name = new_name('TABLE')
+        return unless play("CREATE TABLE #{name} (id INT, c1 INT, c2 VARCHAR(20) COLLATE utf8mb4_bin ⟦UNIQUE⟧)")
+
+        play('BEGIN')
+        play("INSERT INTO #{name} VALUES (1, 1000, 'a')")
+        as('other') { play("INSERT INTO #{name} VALUES (#{number(1..2)}, NULL, 'A')") }
+        play('COMMIT')
+        focusing_on([name]) { number(1..2).times { execute(alter_table) } }
       end
 
       def with_temporary_table

@@ -551,7 +551,8 @@ rows-numbered-by-content:
   builds: [shipped-10.11, shipped-11.8]
   patterns:
   - {kind: rows, last_statement: '\balter\s+(online\s+)?(ignore\s|table\s.*\b(auto_increment|serial)\b)'}
-  # The table is copied, so the statement counts its rows.
+  # The table is copied, whatever the statement asks for, so it counts the rows.
+  - {kind: error, last_statement: '\balter\s.*\b(auto_increment|serial|ignore|default)\b', detail: '\Aplain: error 184[56].*\nwriter: OK'}
   - {kind: result, last_statement: '\balter\s.*\b(auto_increment|serial|ignore|default)\b', detail: '\Aplain: affected 0,.*\nwriter: affected [1-9]'}
   cases:
   - |
@@ -576,6 +577,7 @@ ddl-without-session-limits:
   builds: [shipped-10.11, shipped-11.8]
   patterns:
   - {kind: error, last_statement: '\b(create|alter|drop)\s', detail: '\Aplain: error (1038|1290 [^\n]*max-session-mem-used).*\nwriter: OK'}
+  - {kind: definitions, last_statement: '\bcreate\s', detail: '\AGRANT[^\n]*\nplain: missing', settings: max_session_mem_used}
   cases:
   - |
     CREATE TABLE notes (id INT PRIMARY KEY, title TEXT, body TEXT)
@@ -821,6 +823,13 @@ exotic-results:
   - {kind: error, last_statement: '\Acreate\s+temporary\s.*\bjoin\b', detail: '\Aplain: error 1292.*writer: OK'}
   - {kind: error, last_statement: '\Adrop\s+table', detail: 'writer: error 1267', settings: ucs2}
   - {kind: error, last_statement: '\Aexecute\s.*\busing\s', detail: '\Aplain: error 4032.*writer: error 1064'}
+  # A statement with two faults gets the error of the check that precedes replication.
+  - {kind: error, detail: '\Aplain: error \d+[^\n]*\nwriter: error (1044|1099|1100|1133|1142|1192|1227|1290|1352|1361|1410|1446|1959) '}
+  # One server grants to the other accounts before it fails.
+  - {kind: definitions, last_statement: '\b(grant|revoke)\s.*\b(to|from)\s.*,', detail: '\A(GRANT|ACCOUNT)'}
+  # The stored mode is the one with which the text was parsed.
+  - {kind: definitions, last_statement: '\bset\s+statement\s.*\bsql_mode\b', detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)'}
+  - {kind: definitions, detail: '\ATRIGGERS.*DEFINER=', settings: sql_quote_show_create}
   # One server ignores the password.
   - {kind: definitions, last_statement: '\balter\s+user\s.*\bcurrent_user\b.*\bidentified\b', detail: '\AACCOUNT'}
   - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}

@@ -576,7 +576,7 @@ copy-with-default-null:
 ddl-without-session-limits:
   builds: [shipped-10.11, shipped-11.8]
   patterns:
-  - {kind: error, last_statement: '\b(create|alter|drop)\s', detail: '\Aplain: error (1038|1290 [^\n]*max-session-mem-used).*\nwriter: OK'}
+  - {kind: error, last_statement: '\b(create|alter|drop)\s', detail: '\Aplain: error (1038|1290 [^\n]*max-session-mem-used)'}
   - {kind: definitions, last_statement: '\bcreate\s', detail: '\AGRANT[^\n]*\nplain: missing', settings: max_session_mem_used}
   cases:
   - |

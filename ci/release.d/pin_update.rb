@@ -83,7 +83,8 @@ module Release
       source = Dir.mktmpdir(nil, dir)
       system('tar', 'xf', move.download, '--strip-components=1', '-C', source) or
         raise Error, "no pin was moved: could not unpack #{move.path}"
-      package.globs.grep(/\.patch\z/).flat_map { |glob| package.matches(glob).sort }.each do |name, file|
+      patches = package.globs.grep(/\.patch\z/).flat_map { |glob| package.matches(glob).to_a }
+      patches.sort_by { |name, _| [File.basename(name), name] }.each do |name, file|
         next if system('patch', '--batch', '--forward', '--fuzz=0', '--silent', '-p1', '-d', source, '-i', file)
 
         raise Error, "no pin was moved: src/#{name} does not apply to #{move.path}. " \

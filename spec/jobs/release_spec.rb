@@ -143,7 +143,7 @@ RSpec.describe 'The release', type: :rendering do
 
   describe 'packages' do
     it 'include every source file that Cargo needs' do
-      globs = %w[mariadb-galera galera-backup mariadb galera-4].flat_map do |name|
+      globs = %w[mariadb-galera galera-backup mariadb mariadb-11-8 galera-4].flat_map do |name|
         YAML.safe_load(read('packages', name, 'spec'))['files']
       end
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq

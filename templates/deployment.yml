@@ -1,9 +1,9 @@
 ---
 # Three members and two proxies, with TLS. Start with src/guide/tutorials/first-cluster.md.
 #
-# BOSH DNS merges equal aliases across deployments. For a second deployment on the same director, change `name` and both
-# names that end in mariadb-galera.internal.
-name: mariadb-galera
+# Deploy with `-v deployment_name=NAME`. The DNS aliases contain that name, because BOSH DNS would merge equal aliases of
+# two deployments, and send clients to both.
+name: ((deployment_name))
 
 releases:
 - name: mariadb-galera
@@ -39,12 +39,14 @@ instance_groups:
     provides:
       mysql:
         aliases:
-        - domain: &members_name members.mariadb-galera.internal
+        - domain: &members_name members.((deployment_name)).internal
     properties:
+      seeded_databases: [application]
       seeded_users:
-        admin:
-          role: admin
-          password: ((admin_password))
+        application:
+          role: schema
+          databases: [application]
+          password: ((application_password))
       tls:
         required: true
         replication:
@@ -97,7 +99,7 @@ instance_groups:
     provides:
       database:
         aliases:
-        - domain: &sql_name sql.mariadb-galera.internal
+        - domain: &sql_name sql.((deployment_name)).internal
     properties:
       stats:
         password: ((proxy_stats_password))
@@ -106,7 +108,7 @@ instance_groups:
           private_key: ((proxy_server.private_key))
 
 variables:
-- name: admin_password
+- name: application_password
   type: password
 - name: galera_agent_password
   type: password

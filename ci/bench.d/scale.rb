@@ -124,7 +124,7 @@ module Bench
                      'verify_schedule' => '',
                      'encryption' => { 'recipients' => [Lab.run!('age-keygen', '-y', stdin_data: identity)],
                                        'identity' => identity } }
-      @lab.deploy(ops: Lab::OpsFiles.named('backup', 'backup-binlogs'),
+      @lab.deploy(ops: Lab::OpsFiles.named('admin', 'backup', 'backup-binlogs'),
                   properties: @lab.properties.merge(properties.transform_keys { |name| "backup.#{name}" }))
       Lab.wait("the job's own first backup", limit, pause: 2) do
         Dir[File.join(@lab.dir, 'share/backups/*/logs/*/*')].any? &&

@@ -227,11 +227,12 @@ class Lab
     Lab.wait("blocked DDL on #{vm(instance).name}", 30, pause: 0.2) { sql(instance, blocked).out.match?(/\A\d/) }
   end
 
-  # Runs SQL like an application of the default manifest: as `admin`, through the proxies' DNS name, with a verified
-  # certificate.
+  # Runs SQL like an application of the default manifest: through the proxies' DNS name, with a verified certificate.
+  # The user is `application`, or `admin` in a lab with admin.yml.
   def sql_through_proxies(statement)
-    password = variable('admin_password') or raise Error, 'the manifest has no admin user'
-    client = %w[mariadb --no-defaults --host=sql.mariadb-galera.internal --user=admin --connect-timeout=5 --batch
+    user = ops.any?(%r{/admin\.yml\z}) ? 'admin' : 'application'
+    password = variable("#{user}_password") or raise Error, "the manifest has no user #{user}"
+    client = %W[mariadb --no-defaults --host=sql.mariadb-galera.internal --user=#{user} --connect-timeout=5 --batch
                 --skip-column-names
                 --ssl-ca=/var/vcap/jobs/mariadb/config/tls/server-ca.pem --ssl-verify-server-cert]
     from = members.find { |member| vm(member).up? } or raise Error, 'every member is powered off'

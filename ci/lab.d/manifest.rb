@@ -11,7 +11,9 @@ class Lab
   class Manifest
     class Invalid < StandardError; end
 
-    def initialize(path, ops: [], variables_file:)
+    # `deployment_name` is what an operator passes as `-v deployment_name=NAME`.
+    def initialize(path, ops: [], variables_file:, deployment_name: 'mariadb-galera')
+      @deployment_name = deployment_name
       @tree = load(path)
       ops.each { |file| load(file).each { |op| apply(op, file) } }
       @variables = Variables.new(variables_file, @tree['variables'] || [])
@@ -35,7 +37,7 @@ class Lab
     private
 
     def load(path)
-      YAML.safe_load(File.read(path), aliases: true)
+      YAML.safe_load(File.read(path).gsub('((deployment_name))', @deployment_name), aliases: true)
     rescue SystemCallError, Psych::Exception => e
       raise Invalid, "#{path}: #{e.message}"
     end

@@ -9,10 +9,10 @@ class Lab
     def self.default(*names) = named('small-footprint', *names)
 
     # The named ops files, and those for the cheapest cluster: small members that reach each other by IP address,
-    # without an admin user, proxies or TLS. With `tls`, SQL clients can still use plaintext.
+    # without seeded users, proxies or TLS. With `tls`, SQL clients can still use plaintext.
     def self.minimal(*names, tls: false, proxy: false)
-      named('small-footprint', *names, 'no-admin', *('no-proxy' unless proxy), tls ? 'tls-optional' : 'no-tls',
-            'ip-addresses')
+      named('small-footprint', *names, 'no-application', *('no-proxy' unless proxy),
+            tls ? 'tls-optional' : 'no-tls', 'ip-addresses')
     end
   end
 end

@@ -62,8 +62,7 @@ RSpec.describe 'a replica at a second site, and change data capture', type: :clu
     properties = BackupHelpers::SHARE.merge('mariadb.seeded_databases' => ['ledger'],
                                             'mariadb.seeded_users.client' => user)
     lab.up(ops: ops, properties: properties)
-    manifest = File.read("#{RELEASE_DIR}/templates/deployment.yml").sub(/^name: .*/, 'name: second')
-      .gsub('mariadb-galera.internal', 'second.internal')
+    manifest = File.read("#{RELEASE_DIR}/templates/deployment.yml").gsub('((deployment_name))', 'second')
     replica.up(manifest: save('second.yml', manifest), properties: properties,
                ops: [*ops, *Lab::OpsFiles.named('single-node'), save('replica.yml', blocks('Deploy the replica').join)])
     link_sites

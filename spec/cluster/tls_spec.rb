@@ -5,7 +5,7 @@ require_relative 'support/prometheus'
 
 # The default manifest: two proxies, DNS addresses, TLS on all connections, and SST by mariabackup.
 RSpec.describe 'the default deployment, with TLS', type: :cluster do
-  ops = Lab::OpsFiles.named('small-footprint', 'smoke-tests') + [File.join(__dir__, 'support/expiring-certificate.yml')]
+  ops = Lab::OpsFiles.default('admin', 'smoke-tests') + [File.join(__dir__, 'support/expiring-certificate.yml')]
   # Automatic bootstrap is off, so that the cluster waits for the errand.
   ClusterSpec.with_lab(self, 'tls', ops: ops,
                        properties: { 'mariadb.auto_recovery' => 'errand', 'proxy.healthcheck.timeout' => '10m' })

@@ -194,7 +194,7 @@ RSpec.describe 'templates/', type: :rendering do
     expect(group['jobs'].map { |j| j['name'] }).to include('mariadb', 'galera-agent', 'bootstrap', 'diagnose', 'report')
   end
 
-  it 'has two proxies, TLS on every connection, a buffer pool sized to the VM and an admin user' do
+  it 'has two proxies, TLS on every connection, a buffer pool sized to the VM and one user, with its own database' do
     expect(manifest_with['instance_groups'].to_h { |g| g.values_at('name', 'instances') })
       .to eq('mysql' => 3, 'proxy' => 2)
     expect(manifest_with['features']).to eq('use_dns_addresses' => true)
@@ -205,8 +205,22 @@ RSpec.describe 'templates/', type: :rendering do
       .to eq(%w[certificate private_key client_ca])
     expect(files['proxy']['config/haproxy.cfg']).to include('verifyhost galera-agent', 'bind *:8080 ssl')
     expect(JSON.parse(files['mariadb']['config/member.yml']).dig('mariadb', 'sizing', 'buffer_pool_percent')).to eq(50)
-    expect(JSON.parse(files['mariadb']['config/seed.yml'])['users'])
-      .to match([include('name' => 'admin', 'role' => 'admin')])
+    expect(JSON.parse(files['mariadb']['config/seed.yml']))
+      .to include('users' => [include('name' => 'application', 'role' => 'schema', 'databases' => ['application'])],
+                  'databases' => [{ 'name' => 'application' }])
+  end
+
+  it 'gives each deployment its own DNS aliases, and certificates for only those' do
+    [[], ['colocated-proxy']].product(%w[mariadb-galera staging]).each do |names, name|
+      file = File.join(@directory, "#{name}.yml")
+      manifest = Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: file, deployment_name: name)
+      aliases = ["members.#{name}.internal", "sql.#{name}.internal"]
+      covered = YAML.load_file(file).values_at('mariadb_server', 'galera_agent_server', 'proxy_server').map do |pair|
+        OpenSSL::X509::Certificate.new(pair['certificate']).to_text.scan(/DNS:(\S+\.internal)/).flatten.sort
+      end
+      expect([manifest.deployment, manifest.aliases.values.flatten, covered])
+        .to eq([name, aliases, [aliases, [aliases.first], [aliases.last]]])
+    end
   end
 
   it 'has DNS aliases for provided links, which the server certificate covers' do
@@ -223,7 +237,7 @@ RSpec.describe 'templates/', type: :rendering do
 
   it 'rejects an ops file whose path does not exist' do
     expect { manifest_with('no-tls', 'tls-offered') }.to raise_error(Lab::Manifest::Invalid, /nothing matches tls/)
-    expect { manifest_with('no-admin', 'no-admin') }.to raise_error(Lab::Manifest::Invalid, /nothing matches admin/)
+    expect { manifest_with('no-proxy', 'no-proxy') }.to raise_error(Lab::Manifest::Invalid, /matches name=proxy/)
   end
 
   it 'uses the noble stemcell, or jammy with its ops file' do
@@ -243,7 +257,8 @@ RSpec.describe 'templates/', type: :rendering do
       .to eq('innodb_buffer_pool_size' => '16M')
     expect(%w[tls-optional tls-offered tls-used tls-dynamic].map { |name| mariadb(name).dig('tls', 'required') })
       .to eq([false, false, false, true])
-    expect(mariadb('no-admin')['seeded_users']).to eq({})
+    expect(mariadb('no-application')).to include('seeded_users' => {}, 'seeded_databases' => [])
+    expect(mariadb('admin')['seeded_users']).to match('admin' => include('role' => 'admin'), 'application' => anything)
     expect(%w[no-proxy colocated-proxy arbitrator].map do |name|
       manifest_with(name)['instance_groups'].map { |g| g['name'] }
     end)

@@ -12,7 +12,7 @@
     provides:
       database:
         aliases:
-        - domain: sql.mariadb-galera.internal
+        - domain: sql.((deployment_name)).internal
     properties:
       port: 3316
       stats:

@@ -99,7 +99,7 @@ module Bench
       puts plan[/^ +Binlogs.*/], plan[/^ +First  .*?(?=^ +Then)/m]
       measure('Point-in-time restore, until all are Synced', client) do
         first_write = Thread.new { time_until_writable }
-        shell(member, "#{restore} --stop-the-cluster --confirm-data-loss galera")
+        shell(member, "#{restore} --stop-the-cluster --confirm-data-loss mariadb-galera")
         add_result('Point-in-time restore, until clients are served', first_write.value)
       end
       @cluster.verify_ledger(expected)

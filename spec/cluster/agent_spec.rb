@@ -72,7 +72,7 @@ RSpec.describe 'the agent API', type: :cluster do
 
   it 'serves a dashboard that renders in a browser, and rejects cross-origin commands' do
     wait('the dashboard to show Healthy') do
-      http(0, '/page').last.then { |it| it.include?('galera: HEALTHY') && it.include?('<dd>3 of 3</dd>') }
+      http(0, '/page').last.then { |it| it.include?('mariadb-galera: HEALTHY') && it.include?('<dd>3 of 3</dd>') }
     end
     wait('the dashboard to list events') { http(0, '/page').last.match?(%r{</time> <b>mysql/\d</b>}) }
     agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
@@ -80,7 +80,7 @@ RSpec.describe 'the agent API', type: :cluster do
                'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
                '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
     page = wait('the browser to show Healthy') do
-      Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: HEALTHY</title>') }
+      Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>mariadb-galera: HEALTHY</title>') }
     end
     expect(page).to include('<th scope="row">mysql/2</th>', '<dd>3 of 3</dd>')
     pid = lab.mariadbd(0)
@@ -92,7 +92,7 @@ RSpec.describe 'the agent API', type: :cluster do
     wait('the dashboard to show the desync') { http(0, '/page').last.include?('wsrep_desync') }
     live = wait('the browser to show Degraded') do
       Lab.run!(*browser, "#{agent}/page?live").then do |it|
-        it if it.match?(%r{<title>galera: DEGRADED</title>.*wsrep_desync}m)
+        it if it.match?(%r{<title>mariadb-galera: DEGRADED</title>.*wsrep_desync}m)
       end
     rescue Lab::Error
       nil # the page reloaded before a slow browser had finished

@@ -202,7 +202,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(plan.out.lines.map { |line| line.chomp.size }.max).to be <= 80
     expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: at most 3 transactions})
     command = command_from_plan(plan)
-    expect([command - [name], command - ['--stop-the-cluster'], [*command[..-2], 'other']]
+    expect([plan.text, command.last]).to match([include('galera in mariadb-galera'), 'mariadb-galera'])
+    expect([command - [name], command - ['--stop-the-cluster'], [*command[..-2], 'galera']]
              .map { |args| backup(2, *args).status }).to eq([2, 3, 3])
 
     kill_on_output('Stopping all members', 2, *command)

@@ -44,11 +44,10 @@ RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: 
     expect(selectors(queries.join("\n")).map(&:last)).to all(start_with('{deployment="$deployment",cluster="$cluster"'))
   end
 
-  it 'get the deployment name from the agent and the arbitrator' do
+  it 'get the deployment name of a member and an arbitrator' do
     spec = instance_spec(1).merge('deployment' => 'orders')
-    { 'galera-agent' => 'config/galera-agent.yml', 'arbitrator' => 'config/galera-arbitrator.yml' }.each do |job, file|
-      expect(JSON.parse(render(job, file, properties: { 'password' => 'x' }, spec: spec)))
-        .to include('deployment' => 'orders')
+    { 'mariadb' => 'config/member.yml', 'arbitrator' => 'config/galera-arbitrator.yml' }.each do |job, file|
+      expect(JSON.parse(render(job, file, spec: spec))['cluster']).to include('deployment' => 'orders')
     end
   end
 end

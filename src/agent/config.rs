@@ -11,9 +11,6 @@ use serde::Deserialize;
 pub struct AgentConfig {
     /// Path of the local member's `member.yml`.
     pub member: PathBuf,
-    /// Name of the BOSH deployment, for the `deployment` label of the metrics.
-    #[serde(default)]
-    pub deployment: String,
     pub listen: ListenAddress,
     pub username: String,
     pub password: Secret,

@@ -67,7 +67,6 @@ pub(crate) fn start_threads(
     let agent = Arc::new(AgentState {
         causal_reader: CausalReader::spawn(&member_config)?,
         member_config,
-        deployment: config.deployment.clone(),
         config_dirs,
         maintenance,
         writer,

@@ -73,7 +73,8 @@ pub enum BackupCommand {
         (
             "Restore to just before a mistaken transaction",
             "galera-ctl backup restore 20261121T030000Z-mysql-2 \\\n    \
-             --before-transaction 1234.1 --stop-the-cluster --confirm-data-loss galera",
+             --before-transaction 1234.1 --stop-the-cluster \\\n    \
+             --confirm-data-loss mariadb-galera",
         ),
     ]))]
     Restore(RestoreArgs),
@@ -169,8 +170,8 @@ pub struct RestorePointArgs {
 pub struct RestoreArgs {
     #[command(flatten)]
     pub restore_point: RestorePointArgs,
-    /// Confirm that all transactions after the recovery target will be discarded; CLUSTER is the cluster's name
-    #[arg(long, value_name = "CLUSTER", requires = "backup")]
+    /// Confirm that all transactions after the recovery target will be discarded; DEPLOYMENT is the BOSH deployment's name
+    #[arg(long, value_name = "DEPLOYMENT", requires = "backup")]
     pub confirm_data_loss: Option<String>,
     /// Allow the restore to stop members that are serving clients
     #[arg(long)]

@@ -39,7 +39,12 @@ pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba)
 pub const OPERATION_ID: Uuid = Uuid::from_u128(7);
 
 pub fn cluster_of_size(members: u32) -> ClusterTopology {
-    ClusterTopology { name: "galera".into(), members: (0..members).map(member).collect(), arbitrators: Vec::new() }
+    ClusterTopology {
+        name: "galera".into(),
+        deployment: "db".into(),
+        members: (0..members).map(member).collect(),
+        arbitrators: Vec::new(),
+    }
 }
 
 /// Returns the member `mysql/<index>`. `mysql/0` is BOSH's bootstrap instance.

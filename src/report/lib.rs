@@ -169,7 +169,7 @@ impl IncidentReporter<'_> {
         let state = self.masker.mask_line(&format!("{}: {}", diagnosis.code, diagnosis.finding));
         write("timeline.html", &timeline.render_html(&self.cluster.name, &state, &notes))?;
         let summary = IncidentSummary {
-            cluster: &self.cluster.name,
+            cluster: &format!("{} in {}", self.cluster.name, self.cluster.deployment),
             requested_at: collected.collected_at,
             requested_by: &self.requested_by,
             window: (self.scope.from, self.scope.to),

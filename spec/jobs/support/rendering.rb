@@ -55,7 +55,7 @@ module Rendering
 
   def instance_spec(index)
     { 'name' => 'mysql', 'index' => index, 'id' => "id-#{index}", 'address' => "10.0.0.#{index + 4}",
-      'bootstrap' => index.zero?, 'persistent_disk' => 1024 }
+      'bootstrap' => index.zero?, 'persistent_disk' => 1024, 'deployment' => 'db' }
   end
 
   # Uses the members' instance IDs, so that `instance_spec` also identifies an arbitrator.

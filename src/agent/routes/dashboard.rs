@@ -80,7 +80,7 @@ pub(crate) async fn handle_dashboard(State(agent): State<Arc<AgentState>>, RawQu
         return error_response(StatusCode::SERVICE_UNAVAILABLE, OBSERVATION_TIMED_OUT);
     };
     let page = StatusPage {
-        cluster: &agent.member_config.cluster.name,
+        cluster: &agent.member_config.cluster,
         observer: &agent.member_config.instance,
         observed_at: cluster_poll.wall_time,
         diagnosis: &cluster_poll.diagnosis,
@@ -154,6 +154,7 @@ mod tests {
     use diagnostics::diagnosis::{WarningCode, diagnose};
     use diagnostics::status_page::overview::{NextStep, WarningRow};
     use protocol::fixtures::*;
+    use protocol::types::cluster_topology::ClusterTopology;
     use protocol::types::journal_stats::ParsedJournalLine;
     use protocol::types::observation::PollResult;
 
@@ -181,7 +182,8 @@ mod tests {
             PeerStatus::from_poll_result(&member(2), PollResult::InvalidResponse(HOSTILE.into())),
         ];
         let (diagnosis, observed_at) = (&diagnose(&cluster_of_size(3), &peers), std::time::UNIX_EPOCH);
-        let page = StatusPage { cluster: HOSTILE, observer: HOSTILE, observed_at, diagnosis, peers: &peers };
+        let cluster = ClusterTopology { name: HOSTILE.into(), deployment: HOSTILE.into(), ..cluster_of_size(3) };
+        let page = StatusPage { cluster: &cluster, observer: HOSTILE, observed_at, diagnosis, peers: &peers };
         let mut dashboard = Dashboard::new(&page, false);
         change(&mut dashboard);
         dashboard.render().unwrap()

@@ -35,7 +35,8 @@ pub(crate) fn routes() -> Router<Arc<AgentState>> {
 
 async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
     let (cluster, member) = (agent.member_config.cluster.name.as_str(), agent.member_config.instance.as_str());
-    let mut writer = MetricsWriter::new(IdentityLabels { deployment: &agent.deployment, cluster, member });
+    let mut writer =
+        MetricsWriter::new(IdentityLabels { deployment: &agent.member_config.cluster.deployment, cluster, member });
     let snapshot = agent.latest_snapshot();
     // Written even without an observation: the alert rules use these series to tell that the agent is scraped.
     writer.write(catalog::OBSERVED, snapshot.is_some());

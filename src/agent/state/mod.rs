@@ -38,7 +38,6 @@ use crate::snapshot::{MAX_OBSERVATION_AGE, OBSERVATION_INTERVAL, ObservationSnap
 #[derive(Debug)]
 pub(crate) struct AgentState {
     pub(crate) member_config: MemberConfig,
-    pub(crate) deployment: String,
     pub(crate) config_dirs: Vec<PathBuf>,
     pub(crate) maintenance: Arc<MaintenanceManager>,
     pub(crate) writer: WriterHandle,

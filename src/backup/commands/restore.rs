@@ -29,7 +29,7 @@ use crate::rules::restore_duration::RestoreDuration;
 pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[String]) -> Result<ProgramExit> {
     let spool_dir = args.confirm_data_loss.as_ref().map(|_| context.spool_dir());
     let point = RestorePoint::from_args(&context.repository, &args.restore_point, spool_dir)?;
-    let (peers, cluster) = (context.poll_members(), &context.member.cluster.name);
+    let (peers, cluster) = (context.poll_members(), &context.member.cluster);
     ensure_same_release_series(context, &point.stored.manifest)?;
     let (inventory, segments) = context.repository.inventory_with_segments()?;
     let manifest = &point.stored.manifest;
@@ -58,8 +58,10 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
             print_line!("{}", plan.render_confirm_command(options));
             Ok(ProgramExit::Done)
         }
-        Some(given) if given != cluster => Ok(print_refusal(&format!("this is cluster {cluster}, not {given}"))),
-        Some(_) => {
+        Some(given) => {
+            if let Err(refusal) = cluster.check_confirmation(given) {
+                return Ok(print_refusal(&refusal));
+            }
             let accept_missing = args.accept_missing.clone();
             let consent = RestoreConsent { stop_cluster: args.stop_the_cluster, accept_missing };
             let exit = restore_cluster(context, &point, &consent)?;

@@ -9,6 +9,7 @@ use protocol::rules::restore::{
     uncontrollable_members,
 };
 use protocol::shell_commands::BACKUP_COMMAND;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
@@ -22,7 +23,7 @@ use crate::rules::restore_duration::RestoreDuration;
 
 /// Description of a pending restore: the backup, the data to be discarded, the disk space and the steps.
 pub struct RestorePreview<'a> {
-    pub cluster: &'a str,
+    pub cluster: &'a ClusterTopology,
     /// Name of the member that restores the backup and bootstraps the cluster.
     pub local_member: &'a str,
     pub backup: &'a StoredBackup,
@@ -90,7 +91,10 @@ impl Display for RestorePreview<'_> {
         }));
         lines.extend([
             "\nWhat happens".into(),
-            format_labeled_line("Cluster", &format!("{cluster}, state UUID {}", cluster_state_uuid(peers))),
+            format_labeled_line(
+                "Cluster",
+                &format!("{} in {}, state UUID {}", cluster.name, cluster.deployment, cluster_state_uuid(peers)),
+            ),
             format_labeled_line("First", &format!("{local_name} restores into a staging directory. {}", self.duration)),
             format_labeled_line(
                 "Then",
@@ -125,7 +129,8 @@ impl RestorePreview<'_> {
             })
         };
         json!({
-            "cluster": self.cluster,
+            "cluster": self.cluster.name,
+            "deployment": self.cluster.deployment,
             "backup": manifest.name,
             "backup_verified": self.backup.verified_restore_secs().is_some(),
             "non_innodb_tables": manifest.non_innodb_tables,
@@ -165,7 +170,7 @@ impl RestorePreview<'_> {
             excluded.iter().filter(|name| *name != self.local_member).map(|name| format!("--accept-missing {name}")),
         );
         args.extend((!possibly_serving_members(self.peers).is_empty()).then(|| "--stop-the-cluster".to_owned()));
-        args.push(format!("--confirm-data-loss {}", self.cluster));
+        args.push(format!("--confirm-data-loss {}", self.cluster.deployment));
         args
     }
 }

@@ -90,8 +90,12 @@ async fn get_status(State(state): State<Arc<ArbitratorApiState>>) -> Response {
 }
 
 async fn get_metrics(State(state): State<Arc<ArbitratorApiState>>) -> MetricsWriter {
-    let ArbitratorConfig { deployment, cluster, instance, .. } = &state.config;
-    let mut writer = MetricsWriter::new(IdentityLabels { deployment, cluster: &cluster.name, member: instance });
+    let ArbitratorConfig { cluster, instance, .. } = &state.config;
+    let mut writer = MetricsWriter::new(IdentityLabels {
+        deployment: &cluster.deployment,
+        cluster: &cluster.name,
+        member: instance,
+    });
     if let Some(status) = state.current_status() {
         writer.write(catalog::GARBD_RUNNING, status.group_name.is_some());
         writer.write(catalog::ARBITRATOR_VOTING, status.component.is_some_and(GarbdComponent::is_voting));

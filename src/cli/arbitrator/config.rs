@@ -14,9 +14,6 @@ use serde::Deserialize;
 pub struct ArbitratorConfig {
     /// Name of this arbitrator; must be listed in `cluster.arbitrators`.
     pub instance: String,
-    /// Name of the BOSH deployment, for the `deployment` label of the metrics.
-    #[serde(default)]
-    pub deployment: String,
     pub cluster: ClusterTopology,
     /// Settings for calling the members' agents. The arbitrator's own API accepts the same credentials.
     pub agents: AgentClientConfig,

@@ -136,7 +136,7 @@ fn print_status(
 ) -> Result<()> {
     let DiagnosedPoll { polled_at, peers, diagnosis, .. } = poll;
     let page = StatusPage {
-        cluster: &config.cluster.name,
+        cluster: &config.cluster,
         observer: &config.local_name,
         observed_at: *polled_at,
         diagnosis,

@@ -21,7 +21,7 @@ use std::time::SystemTime;
 
 use protocol::format::{capitalize_sentence, group_by_key};
 use protocol::types::arbitrator::ArbitratorPollResult;
-use protocol::types::cluster_topology::join_names;
+use protocol::types::cluster_topology::{ClusterTopology, join_names};
 use protocol::types::observation::PeerStatus;
 use terminal::wrap_indented;
 
@@ -38,7 +38,7 @@ use crate::diagnosis::{
 /// Input of the full status page: a diagnosis and the poll results from which it was made.
 #[derive(Debug)]
 pub struct StatusPage<'a> {
-    pub cluster: &'a str,
+    pub cluster: &'a ClusterTopology,
     /// Name of the instance that polled the members.
     pub observer: &'a str,
     pub observed_at: SystemTime,
@@ -101,7 +101,7 @@ impl StatusPage<'_> {
             .count();
         format!(
             "{}: {} ({}). {} expected, {} reachable, {primary} primary. From {} at {}",
-            self.cluster,
+            self.cluster.deployment,
             self.diagnosis.class.verdict(),
             self.diagnosis.code,
             self.peers.len(),

@@ -31,6 +31,7 @@ use crate::diagnosis::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClusterOverview {
     pub cluster: String,
+    pub deployment: String,
     /// MariaDB version, such as `10.11.19`. Several versions are separated by commas.
     pub version: Option<String>,
     /// Version of this release, such as `0.9.0`, or `0.9.0 on mysql/0; 0.9.1 on mysql/1, mysql/2` during an update.
@@ -105,7 +106,8 @@ impl ClusterOverview {
         let warnings = diagnosis.warnings.iter().map(|w| WarningRow { code: w.code(), message: w.to_string() });
         let differences = ReportedDifferences::from_peers(peers);
         ClusterOverview {
-            cluster: page.cluster.to_owned(),
+            cluster: page.cluster.name.clone(),
+            deployment: page.cluster.deployment.clone(),
             version: server_versions(peers),
             release: describe_releases(peers),
             verdict,

@@ -22,8 +22,8 @@ enum Shortening {
     WithoutSteps(usize),
 }
 
-/// Renders the screen to fit a terminal of `rows` rows. The verdict, the member table, the first step, the pointer to
-/// the dry run and the runbook always remain.
+/// Renders the screen to fit a terminal of `rows` rows. The deployment, the verdict, the member table, the first step,
+/// the pointer to the dry run and the runbook always remain.
 ///
 /// With `rows` set to `None` nothing is omitted, because a script may search the output for a warning.
 pub fn render_status_screen(overview: &ClusterOverview, rows: Option<usize>, color: ColorMode) -> String {
@@ -65,14 +65,14 @@ impl Screen<'_> {
     }
 
     fn header(&self) -> Vec<String> {
-        let ClusterOverview { cluster, version, release, writer_note, backups, .. } = self.overview;
+        let ClusterOverview { cluster, deployment, version, release, writer_note, backups, .. } = self.overview;
         let version = version.as_ref().map_or(String::new(), |version| format!(" (MariaDB {version})"));
         let release = release.as_ref().map_or(String::new(), |release| format!(", release {release}"));
         let secondary = |label, text: &str| (!self.is_dense()).then(|| labeled_line(label, text));
         // Other incidents need the room.
         let shows_data_check = matches!(self.overview.code, ClusterCode::Healthy | ClusterCode::MembersDiffer);
         let lines = [
-            secondary("Cluster:", &format!("{cluster}{version}{release}")),
+            secondary("Cluster:", &format!("{cluster} in {deployment}{version}{release}")),
             Some(self.verdict_line()),
             writer_note.as_ref().and_then(|note| secondary("Writer:", note)),
             secondary("Backups:", backups),
@@ -91,7 +91,9 @@ impl Screen<'_> {
             Some(count) => format!("; tolerates {count} failures"),
         };
         let (word, summary) = (verdict.to_string(), summary.trim_end_matches('.'));
-        let line = labeled_line("Status:", &format!("{word}{since}. {summary}{tolerance}."));
+        // A dense screen has no other line that names the deployment.
+        let place = if self.is_dense() { format!(" in {}", self.overview.deployment) } else { String::new() };
+        let line = labeled_line("Status:", &format!("{word}{since}{place}. {summary}{tolerance}."));
         line.replacen(&word, &self.color.style_by_verdict(*verdict, &word), 1)
     }
 

@@ -99,7 +99,7 @@ fn render_page(peers: &[PeerStatus], color: ColorMode) -> String {
     let cluster: ClusterTopology = cluster_of_size(u32::try_from(peers.len()).unwrap());
     let diagnosis = diagnose(&cluster, peers);
     let observed_at = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
-    StatusPage { cluster: &cluster.name, observer: "mysql/0", observed_at, diagnosis: &diagnosis, peers }.render(color)
+    StatusPage { cluster: &cluster, observer: "mysql/0", observed_at, diagnosis: &diagnosis, peers }.render(color)
 }
 
 // Covers: K16
@@ -375,7 +375,7 @@ fn json_document_matches_its_schema() {
         let cluster = cluster_of_size(3);
         let diagnosis = diagnose(&cluster, &peers);
         let page = StatusPage {
-            cluster: &cluster.name,
+            cluster: &cluster,
             observer: "mysql/0",
             observed_at: SystemTime::UNIX_EPOCH,
             diagnosis: &diagnosis,

@@ -30,6 +30,8 @@ pub struct Member {
 pub struct ClusterTopology {
     /// The configured `wsrep_cluster_name`.
     pub name: String,
+    /// Name of the BOSH deployment. Unlike `name`, it tells two clusters of one manifest apart.
+    pub deployment: String,
     pub members: Vec<Member>,
     #[serde(default)]
     pub arbitrators: Vec<Arbitrator>,
@@ -57,7 +59,23 @@ impl Arbitrator {
     }
 }
 
+/// A confirmation that names another deployment than the one in which the command runs.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("this is the deployment {deployment}, not {named:?}")]
+pub struct WrongDeployment {
+    deployment: String,
+    named: String,
+}
+
 impl ClusterTopology {
+    /// Checks that an operator's confirmation names this deployment. Letter case counts, as it does for BOSH.
+    pub fn check_confirmation(&self, named: &str) -> Result<(), WrongDeployment> {
+        match named.trim() == self.deployment {
+            true => Ok(()),
+            false => Err(WrongDeployment { deployment: self.deployment.clone(), named: named.to_owned() }),
+        }
+    }
+
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|m| m.name == name)
     }

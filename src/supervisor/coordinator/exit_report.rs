@@ -67,7 +67,9 @@ impl CoordinatorRuntime {
             CoordinatorOutcome::WouldWait(activity) => {
                 BootstrapExitReport::done(format!("Would wait for an operation in progress: {activity}."))
             }
-            CoordinatorOutcome::WouldBootstrap(proof) => BootstrapExitReport::done(output::dry_run_message(&proof)),
+            CoordinatorOutcome::WouldBootstrap(proof) => {
+                BootstrapExitReport::done(output::dry_run_message(&self.cluster.deployment, &proof))
+            }
             CoordinatorOutcome::NoProof(refusal) => {
                 let advice = advise_forced_bootstrap(&self.cluster, peers, &refusal).filter(|_| force.is_none());
                 let stopped = force.is_none() && peers.iter().any(|p| p.poll_result == PollResult::ConnectionRefused);

@@ -40,6 +40,7 @@ pub fn topology(count: usize) -> ClusterTopology {
     };
     ClusterTopology {
         name: "galera".into(),
+        deployment: "db".into(),
         members: (0..count).zip(0..).map(member).collect(),
         arbitrators: Vec::new(),
     }
@@ -72,7 +73,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
     assert_eq!(diagnosis, diagnose(cluster, peers));
     let _ = diagnosis.to_string();
     let observed_at = UNIX_EPOCH + Duration::from_secs(1_800_000_000);
-    let page = StatusPage { cluster: &cluster.name, observer: "here", observed_at, diagnosis: &diagnosis, peers };
+    let page = StatusPage { cluster: &cluster, observer: "here", observed_at, diagnosis: &diagnosis, peers };
     let _ = (
         page.render(ColorMode::Plain),
         page.render(ColorMode::Ansi),

@@ -70,8 +70,9 @@ impl RepairArgs {
         }
         if self.confirm_data_loss.is_none() {
             print_wrapped(&format!(
-                "A repair drains the clients of {local}, stops it, quarantines its data directory, and copies all data \
-                 from {source} by SST. Whatever only {local} has will no longer be in the cluster."
+                "A repair drains the clients of {local} in {}, stops it, quarantines its data directory, and copies all \
+                 data from {source} by SST. Whatever only {local} has will no longer be in the cluster.",
+                config.cluster.deployment
             ));
             print_line!("Nothing was changed. To repair {local}, run:");
             print_line!("  galera-ctl repair --from {source} --confirm-data-loss {local}");

@@ -72,7 +72,7 @@ fn verdict_and_exit_code_say_whether_clients_can_write_and_the_first_command_hel
         let diagnosis = diagnose_all(&peers);
         let (overview, page) = (overview_of(&diagnosis, &peers), assert_fits_terminal(&diagnosis, &peers));
         assert_eq!((overview.verdict.to_string().as_str(), diagnosis.class.exit_code()), verdict, "{page}");
-        assert!(page.starts_with(&format!("galera: {}", verdict.0)), "{page}");
+        assert!(page.starts_with(&format!("db: {}", verdict.0)), "{page}");
         let has_quorum = diagnosis.code != BootstrapUnsafe;
         assert_eq!(assert_fits_80x24(&diagnosis, &peers).contains("CONNECTIONS"), has_quorum, "{page}");
         let commands: Vec<&String> = overview.next_steps.iter().flat_map(|step| &step.command).collect();

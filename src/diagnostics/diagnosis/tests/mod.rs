@@ -94,7 +94,7 @@ pub(super) fn is_too_wide(line: &&str) -> bool {
 /// Asserts that the diagnosis and its status page fit 80 columns, and that the status screen fits 80x24. Returns the page.
 pub(super) fn assert_fits_terminal(diagnosis: &Diagnosis, peers: &[PeerStatus]) -> String {
     let observed_at = std::time::SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(1_700_000_000);
-    let page = StatusPage { cluster: "galera", observer: "mysql/0", observed_at, diagnosis, peers };
+    let page = StatusPage { cluster: &cluster_of_size(3), observer: "mysql/0", observed_at, diagnosis, peers };
     let page = page.render(ColorMode::Plain);
     for text in [&diagnosis.to_string(), &page] {
         let wide: Vec<&str> = text.lines().filter(is_too_wide).collect();

@@ -18,7 +18,13 @@ use crate::status_page::status_screen::render_status_screen;
 
 pub(super) fn overview_of(diagnosis: &Diagnosis, peers: &[PeerStatus]) -> ClusterOverview {
     let observed_at = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
-    ClusterOverview::new(&StatusPage { cluster: "galera", observer: "mysql/0", observed_at, diagnosis, peers })
+    ClusterOverview::new(&StatusPage {
+        cluster: &cluster_of_size(3),
+        observer: "mysql/0",
+        observed_at,
+        diagnosis,
+        peers,
+    })
 }
 
 pub(super) fn diagnose_all(peers: &[PeerStatus]) -> Diagnosis {

@@ -21,9 +21,10 @@ pub(super) fn following_coordinator_message(coordinator: &CoordinatorIdentity) -
     format!("{} (operation {}) is the coordinator; following it", coordinator.owner, coordinator.operation_id)
 }
 
-pub(super) fn dry_run_message(proof: &BootstrapProof) -> String {
+pub(super) fn dry_run_message(deployment: &str, proof: &BootstrapProof) -> String {
     format!(
-        "Would fence all reachable members, stop running servers, bootstrap {}, and join the others. {proof}.",
+        "Would fence all reachable members of {deployment}, stop running servers, bootstrap {}, and join the others. \
+         {proof}.",
         proof.member()
     )
 }

@@ -172,7 +172,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'seeded_databases' => ['x' * 65] }, /\Aseeded_databases\[0\]: expected a database name/],
       [{ 'seeded_users' => { 'app' => 'top-secret' } }, /\Aseeded_users.app: expected a map of role, password/],
       [user.('role' => nil),
-       /\Aseeded_users.app.role: expected admin, schema, dml, reader, replica or minimal, found nothing/],
+       /\Aseeded_users.app.role: expected admin, schema, dml, reader, monitor, replica or minimal, found nothing/],
       [user.('role' => 'reader', 'may_create' => ['views']), 'seeded_users.app.may_create: requires role schema.'],
       [user.('role' => 'schema-admin'), /\Aseeded_users.app.role: .* Write role: schema and databases/],
       [user.('schema' => 'cf'), /\Aseeded_users.app: expected the key role, .* found "schema"\. Write databases/],
@@ -183,7 +183,34 @@ RSpec.describe 'Property validation', type: :rendering do
       [user.('max_connections' => 'many'), /\Aseeded_users.app.max_connections: expected a whole number/],
       [user.('role' => 'schema'), /\Aseeded_users.app.databases: must list at least one database/],
       [user.('role' => 'schema', 'databases' => 'cf'), /\Aseeded_users.app.databases: expected a list/],
-      [user.('databases' => ['cf']), 'seeded_users.app.databases: requires role schema or dml.'],
+      [user.('databases' => ['cf']), 'seeded_users.app.databases: requires role schema, dml or reader.'],
+      [user.('role' => 'reader', 'databases' => []), /\Aseeded_users.app.databases: must list at least one database/],
+      *{ '%.mariadb-galera.internal' => 'looks up no host names', '::1' => 'only IPv4', '10.0.*' => 'Write %',
+         '10.0.0.1, 10.0.0.2' => 'its own user', '10.0.0.1/8' => 'first address', '10.0.0.0/33' => 'Example',
+         '10.0.0' => 'Example', '10.0.0.256' => 'Example', '010.0.0.1' => 'Example', '10.0.0.0.%' => 'Example',
+         '' => 'Example' }.map do |host, advice|
+        [user.('host' => host), /\Aseeded_users.app.host: expected an IPv4 address, .*#{advice}/]
+      end,
+      *{ 'tenant_%' => 'without wildcards', '*' => 'without wildcards', '`cf`' => 'or backticks', 'a, b' => 'List each',
+         'Shop' => 'case-sensitive. Write shop', 'mysql' => 'is a system database',
+         'mariadb_galera' => 'is a system database' }.map do |name, advice|
+        [user.('role' => 'dml', 'databases' => [name]).merge('seeded_databases' => ['shop']),
+         /\Aseeded_users.app.databases: .*#{advice}/]
+      end,
+      *["top-secret\n", "top-secret\r\n"].map do |password|
+        [user.('password' => password), /\Aseeded_users.app.password: starts or ends with a line break/]
+      end,
+      [{ 'seeded_users' => { 'app@%' => { 'role' => 'admin', 'password' => 'x' } } }, /Write app, with host: "%"/],
+      *['app@%', "'app'@'%'", ' app', '`root`@`localhost`'].map do |entry|
+        [user.({}).merge('removed_users' => [entry]), /\Aremoved_users: .* is a system user or a seeded user/]
+      end,
+      *%w[utf8mb4_unicode utf8mb4_unicode_cs latin1_unicode_ci utf8mb5_bin unicode].map do |name|
+        [{ 'seeded_databases' => [{ 'name' => 'a', 'collation' => name }] },
+         /\Aseeded_databases\[0\].collation: MariaDB 10.11 has no collation #{name}\./]
+      end,
+      [{ 'collation_server' => 'utf8mb4_unicode' }, /\Acollation_server: MariaDB 10.11 has no collation/],
+      [{ 'seeded_databases' => [{ 'name' => 'a', 'character_set' => 'utf8mb5', 'collation' => 'utf8mb5_bin' }] },
+       /\Aseeded_databases\[0\].character_set: expected the name of a MariaDB character set/],
       [user.('role' => 'dml'), /\Aseeded_users.app.databases: must list at least one database for role dml/],
       [{ 'seeded_users.vcap' => { 'role' => 'admin', 'password' => 'x', 'host' => 'localhost' } },
        /\Aseeded_users.vcap: vcap@localhost is a system account/],
@@ -359,6 +386,12 @@ RSpec.describe 'Property validation', type: :rendering do
       { 'tls.server' => cert, 'tls.replication' => cert.merge('ca' => rotated_ca + cert['ca']),
         'tls.required' => true },
       { 'tls.server.ca' => '' },
+      *%w[% LOCALHOST 10.0.0.1 10.% 10.0.1_.% 10.0.0.0/8 10.0.16.0/255.255.240.0].map { |host| user.('host' => host) },
+      user.('role' => 'reader', 'databases' => %w[100% my_db]).merge('seeded_databases' => ['100%']),
+      user.('role' => 'dml', 'databases' => ['Shop'])
+        .merge('seeded_databases' => ['shop'], **mysqld.('lower_case_table_names' => 1)),
+      user.('host' => '10.%').merge('removed_users' => ['app@%', 'dana@example.com']),
+      { 'seeded_databases' => %w[uca1400_ai_ci UTF8_BIN binary].map { |it| { 'name' => it, 'collation' => it } } },
       user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"),
       { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('table_open_cache' => 500)
     ],

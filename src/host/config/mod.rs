@@ -379,7 +379,7 @@ pub struct SeedConfig {
     pub databases: Vec<SeedDatabase>,
     /// Users to create, or to update with the configured passwords.
     pub users: Vec<SeedUser>,
-    /// User names whose accounts are dropped, for all hosts.
+    /// The accounts to drop, each as a user name for all hosts, or as `name@host`.
     #[serde(default)]
     pub removed_users: Vec<String>,
 }
@@ -403,7 +403,7 @@ pub struct SeedUser {
     pub host: String,
     pub password: Secret,
     pub role: SeedUserRole,
-    /// Databases that a user with role `schema` or `dml` can access.
+    /// Databases that a user with role `schema`, `dml` or `reader` can access.
     #[serde(default)]
     pub databases: Vec<String>,
     /// What a user with role `schema` can create besides tables.
@@ -424,9 +424,11 @@ pub enum SeedUserRole {
     Schema,
     /// The same, without any DDL.
     Dml,
-    /// Read access to all databases and to the server's status.
+    /// Reads the databases listed for the user, or else all except the system's.
     Reader,
-    /// The same, and to the binary logs.
+    /// Reads the server's status and the running statements.
+    Monitor,
+    /// Reads what a reader of all databases and a monitor do, and the binary logs.
     Replica,
     /// No privileges other than logging in.
     Minimal,
@@ -456,8 +458,8 @@ impl Config for SeedConfig {
         }
         self.users.iter().enumerate().find_map(|(index, user)| {
             let needs_databases = matches!(user.role, SeedUserRole::Schema | SeedUserRole::Dml);
-            (needs_databases == user.databases.is_empty()).then(|| {
-                format!("users[{index}].databases: required for roles schema and dml, and not allowed for others")
+            (user.role != SeedUserRole::Reader && needs_databases == user.databases.is_empty()).then(|| {
+                format!("users[{index}].databases: required for roles schema and dml, and otherwise only for reader")
             })
         })
     }

@@ -49,6 +49,7 @@ pub(super) fn grants_of_role(user: &SeedUser) -> Grants {
     match user.role {
         SeedUserRole::Minimal => Grants::new(),
         SeedUserRole::Reader => [(GLOBAL.to_owned(), to_set(&READER))].into(),
+        SeedUserRole::Monitor => [(GLOBAL.to_owned(), to_set(&READER[2..]))].into(),
         SeedUserRole::Replica => [(GLOBAL.to_owned(), to_set(&[&READER[..], &BINLOG_ACCESS].concat()))].into(),
         SeedUserRole::Admin => [(GLOBAL.to_owned(), to_set(&[ALL, GRANT_OPTION]))].into(),
         SeedUserRole::Dml => on_databases(&DML),

@@ -18,7 +18,7 @@ Scripts should rely on codes and numeric values, because the wording of messages
 This command prints the name of the writer:
 
 ```sh
-galera-ctl status --json | jq -r .overview.writer
+galera-ctl status --json | python3 -c 'import json, sys; print(json.load(sys.stdin)[\"overview\"][\"writer\"])'
 ```
 ";
 

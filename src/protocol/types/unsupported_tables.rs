@@ -19,7 +19,7 @@ pub struct UnsupportedTables {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableCountWithExamples {
     pub count: usize,
-    /// Up to three names, as `schema/table`.
+    /// Up to three names, as `schema.table`, or as `schema/table` in the encoding of file names.
     pub first_names: Vec<String>,
 }
 
@@ -32,7 +32,9 @@ impl TableCountWithExamples {
 
 impl fmt::Display for TableCountWithExamples {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&format_names(&self.first_names).replace('/', "."))?;
+        // The encoding of file names has no dots.
+        let with_dot = |name: &String| if name.contains('.') { name.clone() } else { name.replace('/', ".") };
+        f.write_str(&format_names(&self.first_names.iter().map(with_dot).collect::<Vec<_>>()))?;
         match self.count.saturating_sub(self.first_names.len()) {
             0 => Ok(()),
             more => write!(f, " and {more} more"),

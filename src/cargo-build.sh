@@ -32,7 +32,7 @@ install_executable() {
   export CARGO_HOME="$PWD/.cargo-home"
   restore_workspace
   vendor_crates
-  cargo build --release --locked --offline -p "$name"
+  cargo build --release --locked --offline --jobs "$(compile_jobs)" -p "$name"
   # Not `install -D`: uutils 0.7 and 0.8 would replace the BOSH_INSTALL_TARGET symlink with a directory.
   mkdir -p "$BOSH_INSTALL_TARGET/bin"
   install "target/release/$name" "$BOSH_INSTALL_TARGET/bin/$name"

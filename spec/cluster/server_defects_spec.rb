@@ -144,6 +144,17 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
     expect(application.query("SHOW PROCEDURE STATUS LIKE 'kept'").map { |row| row[1] }).to eq(['kept'])
   end
 
+  it "sees no other account's lock names" do
+    rows(writer, "CREATE OR REPLACE USER neighbor IDENTIFIED BY 'secret'")
+    neighbor = Lab::Connection.new(lab, lab.address('proxy/0'), user: 'neighbor', password: 'secret', timeout: 30)
+    neighbor.query("DO GET_LOCK('theirs', 0)")
+    names = "SELECT table_schema FROM information_schema.METADATA_LOCK_INFO WHERE lock_type = 'User lock' ORDER BY 1"
+    expect(application("DO GET_LOCK('own', 0)").query(names)).to eq([%w[own]])
+    expect(rows(writer, names)).to include(%w[own], %w[theirs])
+  ensure
+    neighbor&.close
+  end
+
   it 'gets no answer from a writer that was replaced while it was frozen' do
     application('CREATE TABLE frozen (id INT PRIMARY KEY)')
     stale = { connect(writer) => 'SELECT * FROM ledger.frozen', connect(writer) => 'DELETE FROM ledger.frozen',

@@ -65,6 +65,16 @@ optional primary keys:
     other> INSERT INTO t VALUES (1, 2), (2, 3)
     COMMIT
     ALTER IGNORE TABLE t ADD PRIMARY KEY (a) --> differs rows-numbered-by-content
+  an index on a virtual column without a primary key: |
+    CREATE TABLE t (a INT, b VARCHAR(9), v TINYINT AS (a + b))
+    SET sql_mode = ''
+    BEGIN
+    INSERT INTO t (a, b) VALUES (2, 'x')
+    other> SET sql_mode = ''
+    other> INSERT INTO t (a, b) VALUES (900, '1')
+    COMMIT
+    SET sql_mode = 'STRICT_ALL_TABLES'
+    CREATE INDEX i ON t (v) --> 1292
   a spatial index without a primary key: |
     CREATE TABLE t (p POINT NOT NULL, SPATIAL KEY (p))
     INSERT INTO t VALUES (POINT(1, 1)), (POINT(2, 2))
@@ -321,6 +331,8 @@ the default guard settings:
     CREATE TABLE c LIKE b
     INSERT INTO c VALUES ('a', 1, 1), ('a', 2, 2)
     UPDATE c SET n = 3 WHERE y = 2
+  the GTID counter: |
+    SET wsrep_gtid_seq_no = 18446744073709551615 --> 1227
   keys that do not serve as the primary key: |
     CREATE TABLE t (x INT) --> refused table 'test.t': it has no primary key
     CREATE TABLE t (x INT, UNIQUE (x)) --> refused table 'test.t': it has no primary key

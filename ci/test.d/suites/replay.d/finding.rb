@@ -17,6 +17,7 @@ module Replay
       'member_rows' => 'the members have different rows',
       'member_definitions' => 'the members have different definitions',
       'error' => 'the client gets another error, or none',
+      'member_gtids' => 'the members count GTIDs differently',
       'result' => 'the client gets another result',
       'rows' => 'the cluster stores other rows than one server',
       'definitions' => 'the cluster stores other definitions than one server'

@@ -24,7 +24,7 @@ module Statements
     def reset
       @steps, @outcomes = [], []
       @sessions.each_key { |name| close(name) }
-      is_usable = !%w[crash hang removed].include?(@findings&.last&.kind) && @servers.synchronize
+      is_usable = !%w[crash hang removed member_gtids].include?(@findings&.last&.kind) && @servers.synchronize
       is_usable ? empty : restart
       super
     end
@@ -46,11 +46,22 @@ module Statements
 
       session.declarations << statement.text if statement.declaration?
       plain = ScriptPlayer.refusal?(writer) ? skip_refused(session, writer) : play_plain(session, step.text)
-      catch(:restarted) { compare(session, statement, plain, writer) }
+      catch(:restarted) do
+        compare(session, statement, plain, writer)
+        compare_gtids
+      end
       !writer.failed?
     end
 
     private
+
+    # A replica would skip or repeat a transaction after a switchover.
+    def compare_gtids
+      return unless @servers.synchronize
+
+      gtids = @servers.members.map { |member| member.query('SELECT WSREP_LAST_SEEN_GTID()').dig(0, 0) }
+      report('member_gtids', "writer: #{gtids.first}\nstandby: #{gtids.last}") if gtids.uniq.size > 1
+    end
 
     def empty
       @servers.empty

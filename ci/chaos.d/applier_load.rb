@@ -7,7 +7,7 @@ module Chaos
   # use few distinct values, so that they meet on the same rows, gaps and metadata locks. Many of their statements fail.
   class ApplierLoad
     PROPERTIES = {
-      'mariadb.gcache_size' => '128M', 'mariadb.binlog.gtid_mode' => true,
+      'mariadb.gcache_size' => '128M',
       'mariadb.seeded_users.chaos.may_create' => %w[views triggers],
       # Otherwise the release would end a deadlock by restarting the member.
       'mariadb.stalled_member_timeout' => 'never',

@@ -1,8 +1,7 @@
 # frozen_string_literal: true
 
 module Chaos
-  # Checks that all members have logged the same transactions in the same order since the check was created. The
-  # cluster needs `binlog.gtid_mode`.
+  # Checks that all members have logged the same transactions in the same order since the check was created.
   class BinlogCheck
     DATA = '/var/vcap/store/mariadb/data'
     TABLE = /`\w+`\.`\w+`$/
@@ -18,7 +17,7 @@ module Chaos
     def failures
       logs = @lab.members.to_h { |member| [member, transactions(member)] }
       gaps = logs.filter_map do |member, transactions|
-        gap = transactions.map(&:first).each_cons(2).find { |before, after| after != before + 1 }
+        gap = transactions.map(&:first).each_cons(2).find { |before, after| !follows?(before, after) }
         "the binary log of #{member} continues after GTID #{gap.first} with #{gap.last}" if gap
       end
       ends = logs.transform_values { |transactions| transactions.last&.first }.compact
@@ -40,6 +39,9 @@ module Chaos
       names = output_of(member, listed).lines.map { |line| line.split.first }[..-2]
       names.zip(output_of(member, @lab.exec(member, 'cksum', *names, chdir: DATA)).lines)
     end
+
+    # After a bootstrap, the GTIDs jump to the first number of a second.
+    def follows?(before, after) = after == before + 1 || (after > before && (after % 1_000_000).zero?)
 
     # Returns the GTID's sequence number and the changed rows of each transaction.
     def transactions(member)

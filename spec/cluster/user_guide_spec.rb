@@ -55,7 +55,6 @@ RSpec.describe 'the user guide', type: :cluster do
     target = Time.now.to_i
     wait('the next second') { Time.now.to_i > target }
     rows(0, 'DELETE FROM shop.orders')
-    # This cluster has run without gtid_mode, so its members can have different GTIDs.
     wait('the DELETE to be archived') { sleep(1) && backup(2, 'transactions').out.include?('DELETE shop.orders') }
     # The job verifies its first backup about a minute after taking it, and a restore is refused meanwhile.
     wait('the backup to be verified') do

@@ -3,8 +3,5 @@
 # Requires a repository that all members share: also apply templates/backup-s3.yml, or set `directory` and `mounted_at`
 # to a network share. See src/guide/how-to/back-up/configure.md.
 - type: replace
-  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/binlog?/gtid_mode
-  value: true
-- type: replace
   path: /instance_groups/name=mysql/jobs/name=backup/properties/archive_binlogs?
   value: true

@@ -3,6 +3,7 @@
 mod bucket;
 #[cfg(test)]
 mod tests;
+mod transport;
 
 use std::fmt;
 use std::io::{self, Cursor, Read, Write};
@@ -26,6 +27,9 @@ const MIN_PART_BYTES: usize = 8 << 20;
 const TARGET_PART_COUNT: u64 = 7000;
 /// Maximum number of parts that are uploaded concurrently, and therefore held in memory.
 const MAX_PARTS_IN_FLIGHT: usize = 3;
+/// Number of request timeouts that a call may take. It covers the retries and a repeated request, so that the operator
+/// sees the store's error.
+const TIMEOUTS_PER_CALL: u32 = 4;
 
 /// Backup storage in one deployment's folder of an S3 bucket or Azure container.
 #[derive(Debug, Clone)]
@@ -33,6 +37,7 @@ pub struct CloudStorage {
     bucket: Bucket,
     runtime: Arc<Runtime>,
     root: Path,
+    /// Timeout for one request, or for the next chunk of a download.
     timeout: Duration,
 }
 
@@ -65,10 +70,20 @@ impl CloudStorage {
     }
 
     fn block_on_with_timeout<T>(&self, call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
-        match self.runtime.block_on(async { tokio::time::timeout(self.timeout, call).await }) {
+        self.block_on(self.timeout.saturating_mul(TIMEOUTS_PER_CALL), call)
+    }
+
+    fn block_on<T>(&self, timeout: Duration, call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
+        match self.runtime.block_on(async { tokio::time::timeout(timeout, call).await }) {
             Ok(result) => result.map_err(|error| simplify_error(self.bucket.service, error)),
-            Err(_) => Err(anyhow!("{}: no progress for {} s", self.bucket.service, self.timeout.as_secs())),
+            Err(_) => Err(anyhow!("{}: no progress for {} s", self.bucket.service, timeout.as_secs())),
         }
+    }
+
+    /// Fetches the credentials before an operation, in which a failed lookup would look like the bucket's error.
+    fn ensure_credentials(&self) -> Result<()> {
+        let credentials = &self.bucket.credentials;
+        self.block_on_with_timeout(credentials.fetch()).context(credentials.failure_text())
     }
 }
 
@@ -85,7 +100,7 @@ fn simplify_error(service: &str, error: object_store::Error) -> anyhow::Error {
             let kind = if is_absent { std::io::ErrorKind::NotFound } else { std::io::ErrorKind::Other };
             std::io::Error::new(kind, text.trim_end()).into()
         }
-        None => anyhow!("{}", message.chars().take(200).collect::<String>()),
+        None => anyhow!("{service}: {}", message.chars().take(200).collect::<String>()),
     }
 }
 
@@ -97,6 +112,7 @@ impl fmt::Display for CloudStorage {
 
 impl ObjectStorage for CloudStorage {
     fn list(&self, dir: &str) -> Result<Vec<String>> {
+        self.ensure_credentials()?;
         let (mut objects, mut keys) = (self.bucket.client.list(Some(&self.object_path(dir)?)), Vec::new());
         let root = format!("{}/", self.root);
         while let Some(object) = self.block_on_with_timeout(objects.try_next())? {
@@ -106,6 +122,7 @@ impl ObjectStorage for CloudStorage {
     }
 
     fn open(&self, key: &str) -> Result<Box<dyn Read + Send>> {
+        self.ensure_credentials()?;
         let path = self.object_path(key)?;
         let (chunks, etag) = self.get_object(&path, GetOptions::default())?;
         Ok(Box::new(CloudDownload {
@@ -119,14 +136,10 @@ impl ObjectStorage for CloudStorage {
     }
 
     fn create(&self, key: &str, expected_bytes: u64) -> Result<Box<dyn ObjectUpload>> {
+        self.ensure_credentials()?;
         let part_bytes = usize::try_from(expected_bytes / TARGET_PART_COUNT)?.max(MIN_PART_BYTES);
-        // Progress is visible only when a part completes, so scale the timeout with the part size.
-        let storage = CloudStorage {
-            timeout: self.timeout.saturating_mul(u32::try_from(part_bytes / MIN_PART_BYTES)?),
-            ..self.clone()
-        };
         Ok(Box::new(CloudUpload {
-            storage,
+            storage: self.clone(),
             path: self.object_path(key)?,
             part_bytes,
             buffer: Vec::new(),
@@ -139,6 +152,7 @@ impl ObjectStorage for CloudStorage {
     }
 
     fn remove_all(&self, keys: &[&str]) -> Result<()> {
+        self.ensure_credentials()?;
         let paths = keys.iter().map(|key| self.object_path(key)).collect::<Result<Vec<_>>>()?;
         let deletions = self.bucket.client.delete_stream(stream::iter(paths).map(Ok).boxed());
         // Unlike S3, Azure reports an error for an object that does not exist.
@@ -166,14 +180,14 @@ impl CloudDownload {
     /// Returns the next chunk, resuming the download if the connection broke. `object_store` resumes only during the
     /// first minute, and a download may take hours.
     fn next_chunk(&mut self) -> Result<Option<Vec<u8>>> {
-        let chunk = self.storage.block_on_with_timeout(self.chunks.try_next()).or_else(|_| {
+        let chunk = self.storage.block_on(self.storage.timeout, self.chunks.try_next()).or_else(|_| {
             let rest = GetOptions {
                 range: Some((self.offset..).into()),
                 if_match: self.etag.clone(),
                 ..GetOptions::default()
             };
             self.chunks = self.storage.get_object(&self.path, rest)?.0;
-            self.storage.block_on_with_timeout(self.chunks.try_next())
+            self.storage.block_on(self.storage.timeout, self.chunks.try_next())
         })?;
         Ok(chunk.inspect(|chunk| self.offset += chunk.len() as u64))
     }
@@ -244,7 +258,6 @@ impl ObjectUpload for CloudUpload {
 impl Drop for CloudUpload {
     fn drop(&mut self) {
         // If the abort fails too, the bucket's lifecycle rule must remove the parts.
-        self.storage.timeout = Duration::from_secs(5);
-        let _ = self.multipart.take().map(|parts| self.storage.block_on_with_timeout(parts.abort()));
+        let _ = self.multipart.take().map(|parts| self.storage.block_on(Duration::from_secs(5), parts.abort()));
     }
 }

@@ -72,6 +72,8 @@ pub struct AzureConfig {
     pub endpoint: Option<String>,
     /// Access key of the Azure storage account. If `None`, credentials come from the VM's managed identity.
     pub account_key: Option<Secret>,
+    /// Client ID of the managed identity; `None` lets Azure choose one.
+    pub client_id: Option<String>,
     /// CA certificates in PEM format, trusted in addition to the system's.
     pub ca: Option<String>,
 }

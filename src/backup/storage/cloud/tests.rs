@@ -1,11 +1,15 @@
 //! Checks the requests that each back end sends to a loopback listener.
 
+mod outages;
+
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Mutex;
 
 use galera::table_test::check_all_rows;
+use object_store::aws::AmazonS3Builder;
+use object_store::azure::MicrosoftAzureBuilder;
 use serde_json::{Value, json};
 
 use super::*;
@@ -38,20 +42,26 @@ impl Request {
 /// An HTTP server that records its requests and keeps its connections open.
 struct RecordingServer {
     port: u16,
+    /// The timeout of the storages that use this server.
+    timeout: Duration,
     requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl RecordingServer {
-    fn start(respond: fn(&Request) -> String) -> RecordingServer {
+    fn start(respond: impl Fn(&Request) -> String + Send + Sync + 'static) -> RecordingServer {
+        let respond = Arc::new(respond);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let server = RecordingServer { port: listener.local_addr().unwrap().port(), requests: Arc::default() };
+        let server =
+            RecordingServer { port: listener.local_addr().unwrap().port(), timeout: TIMEOUT, requests: Arc::default() };
         let requests = Arc::clone(&server.requests);
         let serve = move |connection: TcpStream| {
             let mut reader = BufReader::new(&connection);
             while let Some(request) = Request::read_from(&mut reader) {
                 let response = respond(&request);
                 requests.lock().unwrap().push(request);
-                (&connection).write_all(response.as_bytes()).unwrap();
+                if (&connection).write_all(response.as_bytes()).is_err() || response.contains("Connection: close") {
+                    break;
+                }
             }
         };
         std::thread::spawn(move || {
@@ -84,12 +94,31 @@ impl RecordingServer {
             "bucket": "b", "region": "r", "access_key_id": "id", "secret_access_key": "secret",
             "addressing_style": "path", "upload_checksums": false, "bulk_delete": true,
         });
-        storage(Bucket::s3(&self.config(defaults, changes), TIMEOUT))
+        self.storage(Bucket::s3(&self.config(defaults, changes), self.timeout))
     }
 
     fn azure(&self) -> CloudStorage {
         let settings = json!({ "account": "a", "container": "b", "account_key": "c2VjcmV0" });
-        storage(Bucket::azure(&self.config(settings, json!({})), TIMEOUT))
+        self.storage(Bucket::azure(&self.config(settings, json!({})), self.timeout))
+    }
+
+    /// Returns both back ends without keys. They ask this server for credentials, in place of the VM's metadata service.
+    fn back_ends_without_keys(&self) -> [CloudStorage; 2] {
+        let metadata = format!("http://127.0.0.1:{}/metadata", self.port);
+        let s3 = json!({
+            "bucket": "b", "region": "r", "addressing_style": "path", "upload_checksums": false, "bulk_delete": true,
+        });
+        let azure = json!({ "account": "a", "container": "b", "client_id": "the-identity" });
+        let (s3, azure) = (self.config(s3, json!({})), self.config(azure, json!({})));
+        [
+            Bucket::s3_from(AmazonS3Builder::new().with_metadata_endpoint(&metadata), &s3, self.timeout),
+            Bucket::azure_from(MicrosoftAzureBuilder::new().with_msi_endpoint(&metadata), &azure, self.timeout),
+        ]
+        .map(|bucket| self.storage(bucket))
+    }
+
+    fn storage(&self, bucket: Result<Bucket>) -> CloudStorage {
+        CloudStorage::new(bucket.unwrap(), "d", self.timeout).unwrap()
     }
 
     fn all_back_ends(&self) -> [CloudStorage; 2] {
@@ -98,10 +127,6 @@ impl RecordingServer {
 }
 
 const TIMEOUT: Duration = Duration::from_secs(8);
-
-fn storage(bucket: Result<Bucket>) -> CloudStorage {
-    CloudStorage::new(bucket.unwrap(), "d", TIMEOUT).unwrap()
-}
 
 fn response(status: &str, body: &str) -> String {
     format!("HTTP/1.1 {status}\r\nETag: first\r\nContent-Length: {}\r\n\r\n{body}", body.len())
@@ -237,6 +262,31 @@ fn errors_name_the_service_and_omit_the_signed_request() {
             assert_eq!(format!("{:#}", result.unwrap_err()), format!("{service} returned Denied No."));
         }
     }
+}
+
+#[test]
+fn azure_uses_the_token_of_the_named_identity() {
+    let server = RecordingServer::start(|request| match request.line.contains("client_id=the-identity") {
+        true => response("200 OK", r#"{"access_token": "its-token", "expires_on": "99999999999"}"#),
+        false => accept(request),
+    });
+    let [_, azure] = server.back_ends_without_keys();
+    upload(&azure, b"abc").unwrap();
+    let [_lookup, put] = server.requests().try_into().unwrap();
+    assert_eq!(put.header("authorization"), Some("Bearer its-token"));
+}
+
+#[test]
+fn failed_lookup_of_credentials_is_not_reported_as_an_error_of_the_bucket() {
+    let server = RecordingServer::start(|_| response("404 Not Found", ""));
+    for (storage, property) in server.back_ends_without_keys().iter().zip(["s3.access_key_id", "azure.account_key"]) {
+        let reads = [storage.list("full").map(drop), storage.open("key").map(drop)];
+        for result in reads.into_iter().chain([upload(storage, b"abc"), storage.remove("key")]) {
+            let error = format!("{:#}", result.unwrap_err());
+            assert!(["could not get credentials", property, "404"].iter().all(|part| error.contains(part)), "{error}");
+        }
+    }
+    assert!(server.request_lines().iter().all(|line| line.contains("/metadata")));
 }
 
 #[test]

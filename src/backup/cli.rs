@@ -88,6 +88,9 @@ enum BackupSubcommand {
 }
 
 pub fn main() -> ExitCode {
+    if let Some(failure) = sandbox::entry::run_tool_if_requested() {
+        return failure;
+    }
     // Errors name the program that the operator ran.
     let is_operator = Args::try_parse().is_ok_and(|args| matches!(args.command, Some(BackupSubcommand::Operator(_))));
     command_line::run_daemon_main(

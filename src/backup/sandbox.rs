@@ -2,7 +2,7 @@
 //!
 //! Verification is unattended, and a crafted backup may take control of these programs. They therefore run with a user
 //! and group ID that nothing else on the VM has, without supplementary groups. File permissions then deny them the
-//! member's data, its socket and the job's secrets.
+//! member's data, its socket and the job's secrets. They have no network; see [`entry`].
 //!
 //! Switching to that user needs no privileges, because `galera-backup` keeps the sandbox ID when it drops root:
 //!
@@ -18,6 +18,8 @@
 //! The tools can plant symlinks in the sandbox directory. `vcap` therefore has no access to that directory, and
 //! `galera-backup` uses it only through [`Sandbox::run_with_file_permissions`].
 
+pub(crate) mod entry;
+
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
@@ -30,7 +32,6 @@ use host::config::MemberConfig;
 use host::files::safe_path::{SafeDirLookup, open_dir_safely};
 use host::log;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
-use host::processes::child_command::external_command;
 use host::program::startup_setup::{drop_privileges, lookup_user};
 use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, fchmod, fstat};
@@ -165,16 +166,10 @@ impl Sandbox {
         command.uid(SANDBOX_ID).gid(SANDBOX_ID);
     }
 
-    /// Builds a command that runs `program` as the sandbox user. Otherwise like
+    /// Builds a command that runs `program` as the sandbox user, without a network. Otherwise like
     /// [`crate::io_guards::command_killed_with_parent`].
     pub fn command(&self, program: &Path) -> Command {
-        let mut command = external_command("setsid");
-        // Without privileges, `uid` and `gid` change only the effective IDs. `setpriv` then changes the others.
-        command.uid(SANDBOX_ID).gid(SANDBOX_ID);
-        command.args(["setpriv", &format!("--reuid={SANDBOX_ID}"), &format!("--regid={SANDBOX_ID}"), "--keep-groups"]);
-        command.args(["--no-new-privs", "--pdeathsig", "KILL", "--"]);
-        // glibc removes `TMPDIR` from the environment while the IDs differ, so it is set after `setpriv`.
-        command.arg("env").arg(format!("TMPDIR={}", self.tmp_dir().display())).arg(program);
+        let mut command = entry::sandboxed_command(program, &self.tmp_dir());
         // The caller's output may be an operator's terminal, from which the program could read.
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         command

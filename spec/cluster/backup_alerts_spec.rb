@@ -30,7 +30,7 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
     ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS,
                          properties: BackupHelpers::SHARE.merge(unscheduled))
 
-    def segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.binlog.zst')]
+    def segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.binlog.zst.age')]
 
     def write_and_archive
       before = segments

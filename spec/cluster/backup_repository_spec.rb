@@ -15,11 +15,11 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
 
   let(:deployment) { "d#{SecureRandom.hex(4)}" }
   let(:repository) { File.join(lab.dir, 'share/backups', deployment) }
+  let(:own_key) { { recipients: [recipient], identity: identity } }
   let(:decode) { "age -d -i <(echo #{identity}) | zstd -d" }
   let(:encode) { "zstd | age -r #{recipient}" }
 
   def pipe(command, input) = Lab.run!('bash', '-o', 'pipefail', '-c', command, stdin_data: input, binmode: true).b
-  def job_config = JSON.parse(lab.exec(0, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out)
   def backup_names = Dir["#{repository}/full/*/backup.json"].map { |file| File.basename(File.dirname(file)) }.sort
   def segment_files = Dir["#{repository}/logs/*/*.age"].sort
   def failures = backup_status(0).fetch('failures', []).map { |failure| failure['reason'] }.join("\n")
@@ -71,9 +71,27 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   def start_repository(**changes)
     expect_success(lab.exec(0, 'sh', '-c', 'rm -f /var/vcap/sys/run/backup/*.failed'))
     configure_backup(deployment: deployment, member: '/var/vcap/jobs/mariadb/config/member.yml', archive_binlogs: true,
-                     keep: 7, keep_for: '6d', **changes)
+                     keep: 7, keep_for: '6d', encrypt: true, **own_key, **changes)
     wait_backups(1)
     backup_names.first
+  end
+
+  it 'reads plaintext after encryption is turned on, and encrypted files only with the key of their time' do
+    name = start_repository(encrypt: false, recipients: [], identity: nil)
+    expect(File.read("#{repository}/full/#{name}/backup.json")).to include('"ledger"')
+    configure_backup(encrypt: true)
+    rows(0, "CREATE DATABASE #{deployment}; CREATE TABLE #{deployment}.t (id INT PRIMARY KEY) COMMENT 'private'")
+    wait_archived
+    expect(segment_files).not_to be_empty
+    old_key, age_key = authentication_key, derived_age_key
+    stop_job
+    configure_backup(authentication_key: SecureRandom.alphanumeric(30), archive_binlogs: false)
+
+    dump = ['dump', name, '--to-end', '--database', deployment]
+    expect(status_and_error(backup(0, *dump, '--no-authentication'))).to match([1, /no private key matches/])
+    { %w[--authentication-key] => old_key, %w[--no-authentication --identity] => age_key }.each do |options, key|
+      expect(expect_success(backup(0, *dump, *options, '/dev/stdin', stdin: key)).out).to include('private')
+    end
   end
 
   it 'never applies a forged segment, whether it is encrypted or not' do
@@ -138,7 +156,7 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   end
 
   it 'reads old backups after a key rotation or the loss of the key, and keeps them' do
-    name, old_key = start_repository, job_config.fetch('authentication_key')
+    name, old_key = start_repository, authentication_key
     archive_table(deployment)
     old_segments = segment_files
     configure_backup(authentication_key: SecureRandom.alphanumeric(30), old_authentication_keys: [old_key])
@@ -159,7 +177,7 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
   end
 
   it 'restores a BBR artifact or the backups of a lost deployment only with their key' do
-    name, old_key = start_repository, job_config.fetch('authentication_key')
+    name, old_key = start_repository, authentication_key
     artifact = "/var/vcap/store/#{deployment}"
     bbr = lambda do |script|
       lab.exec(0, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => artifact }, limit: 240)

@@ -29,15 +29,16 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(results.values.map { |it| expect_success(it).out })
       .to match([/\Amysql.2 is assigned to take the backup/, /\Amysql.2 is assigned to take the backup/, /Taken: /])
     manifest = JSON.parse(File.read(File.join(stored_backups.max, 'backup.json'))).fetch('content')
-    expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'),
-                                'table_checksums' => [include('table' => 'prices', 'rows' => 2)])
+    expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => ['(encrypted)'], 'table_checksums' => [])
+    expect(File.binread("#{stored_backups.max}/data.mbstream.zst.age", 22)).to eq("age-encryption.org/v1\n")
     expect(log(0, 'mariadb/mariadb.err.log')).to match(%r{\(mysql-2\) desyncs itself})
     wait_healthy
     expect(lab.run_errand('verify').values.map { |it| expect_success(it).out })
-      .to match([/is assigned to verify/, /is assigned to verify/, /Verified: /])
+      .to match([/is assigned to verify/, /is assigned to verify/, /Verified: .*source\s+member:\s+1\./m])
     expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Verified +20/m)
     expect(JSON.parse(backup(2, 'list', '--json').out)['backups'].first)
-      .to include('name' => manifest['name'], 'verification' => include('passed' => true))
+      .to include('name' => manifest['name'], 'verification' => include('passed' => true), 'encrypted' => true,
+                  'databases' => include('ledger', 'shop'))
     expect(extra_store_entries(2)).to eq([])
     wait('the warning to clear') { backup_warnings in [BackupHelpers::LOCAL_REPOSITORY_WARNING] }
     expect(ctl(0, 'status').text).to match(/Backups: recoverable from .* verified up to 20/)
@@ -186,11 +187,11 @@ RSpec.describe 'backups to a directory', type: :cluster do
     verified = stored_backups.select { |folder| Dir["#{folder}/verified-*"].any? }.last(1)
     take_backup(2)
     expect(stored_backups).to eq([*verified, stored_backups.max])
-    manifest, archive = %w[backup.json data.mbstream.zst].map { |file| File.join(stored_backups.max, file) }
-    edit_manifest(2, manifest) { |json| json.sub(/"checksum": \d+/, '"checksum": 1') }
+    manifest, archive = %w[backup.json data.mbstream.zst.age].map { |file| File.join(stored_backups.max, file) }
+    edit_manifest(2, manifest, 'table_checksums' => [{ database: 'ledger', table: 'entries', rows: 1, checksum: 1 }])
     expect(status_and_error(backup(2, 'verify'))).to match([1, /differs from the table on the source member/])
     File.open(archive, 'r+b') { |file| file.seek(File.size(archive) / 2) && file.write('x' * 64) }
-    expect(status_and_error(backup(2, 'verify'))).to match([1, /is damaged or forged: its MAC does not match/])
+    expect(status_and_error(backup(2, 'verify'))).to match([1, /is damaged or forged/])
     expect(backup(2, 'list').out).to include('CORRUPT')
     expect(command_from_plan(backup(2, 'restore'))).to include(File.basename(verified.last))
   end

@@ -35,7 +35,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
 
   def expect_sandboxed(status)
     expect(status).to include('Uid' => [sandbox_id] * 4, 'Gid' => [sandbox_id] * 4, 'Groups' => [],
-                              'CapPrm' => ['0' * 16], 'NoNewPrivs' => ['1'])
+                              'CapPrm' => ['0' * 16], 'NoNewPrivs' => ['1'], 'Seccomp' => ['2'])
   end
 
   # Calls `start` on a thread, and suspends the scratch server that it causes while the block runs. Returns the result
@@ -113,6 +113,31 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     sh('rm -f /tmp/status.*')
   end
 
+  it 'gives the tools no network' do
+    connect = '(: </dev/tcp/127.0.0.1/9200)'
+    expect_success(sh(connect))
+    with_program_wrapper(0, 'mariadbd', "[[ $* == *scratch.sock* ]] && #{connect} 2>/tmp/network") do
+      expect_success(backup(0, 'verify'))
+    end
+    expect(sh('cat /tmp/network').out).to include('socket: Operation not permitted')
+  ensure
+    sh('rm -f /tmp/network')
+  end
+
+  it 'fails, and warns, while the newest backup is unusable' do
+    older, newest = Array.new(2) { take_backup(0) }
+    data = Dir[File.join(lab.dir, "share/backups/*/full/#{newest}/data.*")].first
+    File.rename(data, hidden = "#{File.dirname(data)}/hidden")
+    refusal = /backup #{newest} may be the newest, and is unusable: its data file is missing/
+    expect(wait_warning('BackupFailing', /may be the newest/)).to match(refusal)
+    expect([backup(0, 'verify'), *lab.run_errand('verify').values].map { |result| status_and_error(result) })
+      .to all(match([1, refusal]))
+    expect_success(backup(0, 'verify', older))
+    File.rename(hidden, data)
+    expect(expect_success(backup(0, 'verify')).text).to include("Verified: #{newest}")
+    wait('the warning to clear') { backup_warnings.none?(/BackupFailing/) }
+  end
+
   it 'isolates a scheduled verification after a reboot, and ends it when the job is stopped' do
     configure_backup(verify_schedule: '* * * * *')
     sh('/var/vcap/jobs/backup/bin/stop')
@@ -183,6 +208,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
       .to include('Verified: ', 'already broken in the cluster', 'shop.discarded', 'shop.merged')
     expect(newest_verification).to include('passed' => true, 'broken_tables' => %w[shop.discarded shop.merged])
     expect(backup(0, 'list').text).to include('except for shop.discarded')
+    expect(Dir["#{stored_backups.max}/*.json"].map { |file| File.read(file) }.join).not_to include('discarded')
     wait('the status to name the tables') do
       backup_status(0).dig('backups', -1, 'broken_tables') == %w[shop.discarded shop.merged]
     end
@@ -210,7 +236,7 @@ RSpec.describe 'backup verification and retention', type: :cluster do
     expect(result.text).to include('Taken: ')
     expect(error_text(result)).to include('warning: ', File.basename(locked), File.basename(unfinished))
     expect(stored_backups & removable).to eq([])
-    expect(Dir.children(locked)).to include('backup.json', 'data.mbstream.zst')
+    expect(Dir.children(locked)).to include('backup.json', 'data.mbstream.zst.age')
     failed_tasks = -> { backup_status(0).fetch('failures', []).map { |failure| failure['task'] } }
     wait('the status to report the failure') { failed_tasks.call.include?('prune') }
     expect(ctl(0, 'status').text).to include('failed to remove old backups and binlogs')

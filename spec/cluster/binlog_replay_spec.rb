@@ -40,7 +40,7 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
     rows(0, 'CREATE DATABASE IF NOT EXISTS marks; CREATE TABLE IF NOT EXISTS marks.t (id SERIAL PRIMARY KEY)')
     seqno = rows(0, "INSERT INTO marks.t VALUES (); SHOW STATUS LIKE 'wsrep_last_committed'").last.last.to_i
     wait("seqno #{seqno} to be archived") do
-      Dir[File.join(lab.dir, 'share/backups/*/logs', manifests.last.dig('chain_position', 'chain'), '*.zst')]
+      Dir[File.join(lab.dir, 'share/backups/*/logs', manifests.last.dig('chain_position', 'chain'), '*.age')]
         .any? do |file|
         File.basename(file).split('-')[2].to_i >= seqno
       end

@@ -182,7 +182,7 @@ RSpec.describe 'recovery targets', type: :cluster do
 
     # Delete the segment with the first INSERT after the backup.
     first = transactions(name, '--table', "#{database}.t").filter_map { |entry| entry['seqno'] }.first
-    segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.zst')].group_by { |file| File.dirname(file) }.values
+    segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.age')].group_by { |file| File.dirname(file) }.values
     chain = segments.max_by { |files| files.map { |file| File.mtime(file) }.max }
     File.delete(chain.sort.find { |file| File.basename(file).split('-')[2].to_i >= first })
     expect(backup(0, 'transactions', name).text)

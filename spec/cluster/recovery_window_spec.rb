@@ -13,7 +13,7 @@ RSpec.describe 'the recovery window', type: :cluster do
   def listed(name) = listing['backups'].find { |it| it['name'] == name }
 
   def segments
-    Dir[File.join(lab.dir, 'share/backups/*/logs/*/*')].grep(/\.zst\z/).sort_by { |file| File.basename(file) }
+    Dir[File.join(lab.dir, 'share/backups/*/logs/*/*')].grep(/\.age\z/).sort_by { |file| File.basename(file) }
   end
 
   def newest_summary = backup_status(0).fetch('backups', []).last || {}

@@ -5,7 +5,8 @@ require_relative 'support/backup_helpers'
 
 RSpec.describe 'a restore on disks that are more than half full', type: :cluster do
   include BackupHelpers
-  properties = BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => '')
+  properties = BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => '',
+                                          'backup.archive_binlogs' => false)
   ClusterSpec.with_lab(self, 'space', rebuild_on_failure: false, ops: Lab::OpsFiles.default('backup'), disk: 1600,
                        properties: properties)
 
@@ -37,19 +38,25 @@ RSpec.describe "backups on a member's disk that is short of space", type: :clust
     )
   end
 
-  it 'displace older ones except the last verified, and are refused if that is not enough' do
+  it 'are refused instead of displacing any that the retention keeps' do
     rows(2,
          'CREATE DATABASE bulk; CREATE TABLE bulk.t (id INT PRIMARY KEY, content BLOB) SELECT seq AS id, ' \
          'RANDOM_BYTES(1000) AS content FROM bulk.seq_1_to_30000')
     verified = take_backup(2)
     expect_success(backup(2, 'verify'))
-    second = take_backup(2)
-    with_room(20) do
-      expect(status_and_error(backup(2, 'take'))).to match([1, /the backup needs about .* has room for/])
+    kept = [verified, take_backup(2), take_backup(2)]
+    # The second leaves room for the backup, but not for its verification.
+    [20, 60].each do |mib|
+      with_room(mib) do
+        expect(status_and_error(backup(2, 'take'))).to match([1, /the backup needs about .* has room for/])
+      end
     end
-    expect(stored_names).to eq([verified, second])
-    take_backup(2)
-    # One makes room for the new backup, and another for its verification.
-    with_room(20) { expect([verified, take_backup(2)]).to eq(stored_names) }
+    expect(stored_names).to eq(kept)
+    expect(wait_warning('BackupFailing', /has room for/)).to include('lower keep and keep_for')
+
+    refusal = with_room(20) { error_text(backup(2, 'take')) }
+    configure_backup([2], keep: 1, keep_for: '0s')
+    with_room(refusal.scan(/(\d+) MiB/).first(2).flatten.sum(&:to_i) - 10) { kept << take_backup(2) }
+    expect(stored_names).to eq([verified, kept.last])
   end
 end

@@ -6,7 +6,7 @@ RSpec.describe 'scheduled events', type: :cluster do
   include BackupHelpers
 
   properties = BackupHelpers::SHARE.merge('mariadb.event_scheduler' => true, 'backup.schedule' => '',
-                                          'backup.verify_schedule' => '')
+                                          'backup.verify_schedule' => '', 'backup.archive_binlogs' => false)
   ClusterSpec.with_lab(self, 'events', ops: BackupHelpers::OPS, properties: properties, rebuild_on_failure: false)
 
   def enabled_on(name)

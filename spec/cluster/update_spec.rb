@@ -20,6 +20,12 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
   # With `first: 1`, only mysql/0 is updated.
   define_method(:deploy) { |release, **options| lab.deploy(release: release, ops: ops_of.call(release), **options) }
 
+  # Release 0.9.0 does not derive the key with which later ones encrypt.
+  def backup(member, *args)
+    identity = args.include?('--identity') ? [] : %w[--identity /dev/stdin]
+    super(member, *args, *identity, stdin: derived_age_key)
+  end
+
   def take_backup_on(member) = wait("a backup on #{member}", 180) { backup(member, 'take').text[/Taken: ([^,]+)/, 1] }
   def overview(member) = JSON.parse(ctl(member, 'status', '--json').out).fetch('overview')
 

@@ -66,7 +66,7 @@ RSpec.describe 'Property validation', type: :rendering do
         it "rejects wrong types for #{property}, with the expected form and a valid example" do
           wrong = [[['top-secret']], -1.5, "top\0secret"]
           wrong << { 'password' => 'top-secret' } unless definition['default'].is_a?(Hash)
-          wrong << true unless [true, false].include?(definition['default'])
+          wrong << true unless [true, false].include?(definition.fetch('default', definition['example']))
           messages = wrong.map { |value| errors(name, { property => value }).first }
           expect(messages).to all(match(/\A#{Regexp.escape(property)}(\[0\])?: expected .+, found .+\. Example: \S/)),
                               "#{property} needs a rule in src/job-templates/validation.erb; got #{messages}"
@@ -322,8 +322,6 @@ RSpec.describe 'Property validation', type: :rendering do
     ],
     'backup' => [
       [{ 'schedule' => 'at night' }, /\Aschedule: expected a cron expression/],
-      [{ 'archive_binlogs' => true, 's3.bucket' => 'b' },
-       /\Aarchive_binlogs: requires binlog.gtid_mode in job mariadb/],
       *[nil, 'top-secret'].map do |key|
         [{ 'authentication.key' => key }, /\Aauthentication.key: expected one line of at least 20 characters/]
       end,

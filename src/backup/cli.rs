@@ -228,7 +228,7 @@ fn repository_access(arguments: &Args, config: &BackupConfig, member: &MemberCon
     let reads_any_cluster = source.from_deployment.is_some()
         || matches!(arguments.command, Some(BackupSubcommand::Bbr { script: BbrScript::Restore }));
     Ok(RepositoryAccess {
-        encryption: EncryptionKeys::new(&config.recipients, identity)?,
+        encryption: EncryptionKeys::new(&config.recipients, identity)?.with_derived_keys(&keys, config.encrypt)?,
         authentication: if source.no_authentication { keys.accepting_any_mac() } else { keys },
         cluster: source.from_cluster.clone().or_else(|| (!reads_any_cluster).then(|| member.cluster.name.clone())),
         claims_ownership: matches!(

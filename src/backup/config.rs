@@ -32,7 +32,9 @@ pub struct BackupConfig {
     pub authentication_key: Secret,
     /// Secrets that are accepted when files are read, in addition to `authentication_key`.
     pub old_authentication_keys: Vec<Secret>,
-    /// The age public keys to which backups are encrypted. Empty disables encryption.
+    /// Whether new files are encrypted.
+    pub encrypt: bool,
+    /// The age public keys to which backups are encrypted. Without any, a key is derived from `authentication_key`.
     pub recipients: Vec<String>,
     /// The age private keys for decrypting backups, one per line.
     pub identity: Option<Secret>,
@@ -121,8 +123,10 @@ impl Config for BackupConfig {
             "interval, store_timeout: expected at least 1s".into()
         } else if let Err(reason) = self.authentication_keys([]) {
             format!("authentication.key, authentication.old_keys: {reason}")
+        } else if !self.encrypt && !self.recipients.is_empty() {
+            "encryption.recipients is given, but encryption.enabled is false".into()
         } else if self.identity.is_some() && self.recipients.is_empty() {
-            "encryption.identity is given without encryption.recipients: nothing would be encrypted".into()
+            "encryption.identity is given without encryption.recipients: nothing would be encrypted to it".into()
         } else if self.verify_schedule.is_some() && !self.recipients.is_empty() && self.identity.is_none() {
             "verify_schedule: needs encryption.identity, since backups are encrypted".into()
         } else {

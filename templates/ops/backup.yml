@@ -1,6 +1,7 @@
 ---
-# Nightly backups and verification, and the backup and verify errands. Also choose the storage: apply
-# templates/backup-s3.yml or backup-local.yml, or set `directory` to a share. See src/guide/how-to/back-up/configure.md.
+# Encrypted nightly backups, their verification, and the backup and verify errands. Also choose the storage: apply
+# templates/backup-s3.yml or backup-local.yml, or set `directory` to a share. Shared storage also gets the binary logs.
+# Keep a copy of backup_authentication_key, which you need to restore. See src/guide/how-to/back-up/configure.md.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:
@@ -14,6 +15,9 @@
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value: {name: verify, release: mariadb-galera, properties: {}}
+- type: replace
+  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/binlog?/gtid_mode
+  value: true
 - type: replace
   path: /variables/-
   value: {name: backup_authentication_key, type: password}

@@ -64,11 +64,21 @@ module BackupHelpers
     end
   end
 
-  # Replaces the text of a backup.json with the block's result, and signs it with the instance's authentication key.
-  def edit_manifest(instance, file)
-    config = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out)
-    key = config.fetch('authentication_key')
-    fields = yield(File.read(file)).sub(/\A\{\s*"hmac": "\h+",/, '')
+  def authentication_key(instance = 0)
+    JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/backup/config/galera-backup.yml').out)['authentication_key']
+  end
+
+  # Returns the age key with which the job encrypts by default, as the guide's script computes it.
+  def derived_age_key
+    script = File.read(File.join(RELEASE_DIR, 'src/guide/how-to/back-up/configure.md'))[/^```python\n(.*?)^```/m, 1]
+    Lab.run!('python3', '-c', script, stdin_data: "#{authentication_key}\n")
+  end
+
+  # Replaces a backup.json with its readable content and `changes`, signed with the instance's authentication key.
+  def edit_manifest(instance, file, changes)
+    key, manifest = authentication_key(instance), JSON.parse(File.read(file)).except('hmac', 'encrypted')
+    manifest.fetch('content').update(changes)
+    fields = JSON.generate(manifest).delete_prefix('{')
     message = ['json', file[%r{full/[^/]+/[^/]+\z}], fields].map { |part| [part.bytesize].pack('Q<') + part.b }.join
     File.write(file, %({\n  "hmac": "#{OpenSSL::HMAC.hexdigest('SHA256', key, message)}",#{fields}))
   end

@@ -56,6 +56,8 @@ struct BackupDaemonState {
     list_failure: Option<BackupTaskFailure>,
     /// Describes the files that failed authentication in the last listing.
     authentication_failure: Option<BackupTaskFailure>,
+    /// Describes a backup of the last listing that is unusable and may be the newest.
+    unusable_newest_backup: Option<BackupTaskFailure>,
     archive_state: BinlogArchiveState,
     /// The instant before which all committed transactions have been archived.
     archived_until: Option<Instant>,
@@ -179,7 +181,9 @@ impl BackupDaemon<'_> {
             !(entry.reason.is_empty() && running_task.is_some()) && task_failures::is_unresolved(entry, backups)
         };
         let [take, verify, prune] = failures.map(|failure| failure.filter(is_unresolved));
-        let verify = verify.or_else(|| task_failures::corrupt_newest_backup(backups, &self.context.member.instance));
+        let verify = verify
+            .or_else(|| state.unusable_newest_backup.clone())
+            .or_else(|| task_failures::corrupt_newest_backup(backups, &self.context.member.instance));
         let failures = [state.list_failure.clone(), state.authentication_failure.clone(), take, verify, prune]
             .into_iter()
             .flatten()

@@ -21,8 +21,8 @@ use crate::io_guards::{KillOnDropChild, command_killed_with_parent};
 use crate::output::format_authentication_warning;
 use crate::rebuild::prepared_datadir;
 use crate::rebuild::server_settings::query_server_settings;
+use crate::repository::ForeignRepository;
 use crate::repository::manifest::StoredBackup;
-use crate::repository::{BackupInventory, ForeignRepository};
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::schedule::{DueTask, DueTaskInputs, due_tasks};
 use crate::sandbox::Sandbox;
@@ -138,7 +138,18 @@ impl BackupDaemon<'_> {
         cache.segments.append(&mut self.lock_state().new_segments);
         // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
         let listed = list_segments.then(|| repository.segment_inventory(None)).transpose()?;
-        let BackupInventory { backups, unauthenticated, .. } = repository.inventory_for_writing()?;
+        let inventory = repository.inventory_for_writing()?;
+        // Files that fail authentication have their own report.
+        self.lock_state().unusable_newest_backup = match inventory.backups_up_to_newest() {
+            Err(error) if !inventory.unreadable.is_empty() => Some(BackupTaskFailure {
+                task: BackupTask::Verify,
+                failed_at: clock::now(),
+                reason: format!("{error:#}"),
+                last_success: None,
+            }),
+            _ => None,
+        };
+        let (backups, unauthenticated) = (inventory.backups_ignoring_unusable().to_vec(), inventory.unauthenticated);
         let chain = backups.last().and_then(|newest| Some(&*newest.manifest.chain_position.as_ref()?.chain));
         if let Some(listed) = listed {
             self.on_authentication_result(

@@ -58,6 +58,12 @@ impl AuthenticationKeys {
         compute_mac(&self.current, parts)
     }
 
+    /// Derives a secret for `purpose` from each key, starting with the current one. No stored MAC has only one part, so
+    /// none reveals such a secret.
+    pub(crate) fn derive_secrets(&self, purpose: &str) -> impl Iterator<Item = hmac::Tag> {
+        std::iter::once(&self.current).chain(&self.old).map(|key| compute_mac(key, &[purpose.as_bytes()]))
+    }
+
     /// Returns whether `mac` is the result of [`Self::sign`] under the current key or an old one.
     pub(crate) fn verify(&self, parts: &[&[u8]], mac: &[u8]) -> bool {
         self.any_key_matches(parts, |expected| expected.ct_eq(mac).into())

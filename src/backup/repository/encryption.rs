@@ -1,10 +1,16 @@
-//! Encrypts stored data with age, if keys are configured.
+//! Encrypts stored data with age.
+//!
+//! BOSH cannot generate an age key, so the default key is derived from the authentication key. Operators then have one
+//! secret to keep and to rotate.
 
 use std::io::{Cursor, Read, Write};
 use std::sync::Arc;
 
 use age::{DecryptError, Decryptor, Encryptor, Identity, Recipient, pq, x25519};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
+use bech32::{Bech32, Hrp};
+
+use crate::repository::authentication::AuthenticationKeys;
 
 /// Maximum size of an age header. The header is parsed in memory, before anything can be authenticated.
 const MAX_HEADER_BYTES: u64 = 256 << 10;
@@ -15,6 +21,8 @@ const HEADER_END: &[u8] = b"\n--- ";
 #[derive(Clone)]
 pub struct EncryptionKeys {
     recipients: Vec<Arc<dyn Recipient + Send + Sync>>,
+    /// How a manifest names the recipients.
+    recipient_names: Vec<String>,
     identities: Vec<Arc<dyn Identity + Send + Sync>>,
 }
 
@@ -36,11 +44,31 @@ impl EncryptionKeys {
         let lines = identity.unwrap_or_default().lines().map(str::trim);
         Ok(EncryptionKeys {
             recipients: recipients.iter().map(public).collect::<Result<_>>()?,
+            recipient_names: recipients.to_vec(),
             identities: lines
                 .filter(|key| !key.is_empty() && !key.starts_with('#'))
                 .map(private)
                 .collect::<Result<_>>()?,
         })
+    }
+
+    /// Adds the private keys that derive from `authentication`. If `encrypt` is set and there is no recipient, new files
+    /// are encrypted to the one from the current key.
+    pub fn with_derived_keys(mut self, authentication: &AuthenticationKeys, encrypt: bool) -> Result<EncryptionKeys> {
+        for secret in authentication.derive_secrets("age identity") {
+            let text = bech32::encode_upper::<Bech32>(Hrp::parse("AGE-SECRET-KEY-PQ-")?, secret.as_ref())?;
+            let identity: pq::Identity = text.parse().map_err(|e| anyhow!("could not derive an age key: {e}"))?;
+            if encrypt && self.recipients.is_empty() {
+                self.recipients.push(Arc::new(identity.to_public()));
+                self.recipient_names.push("authentication.key".into());
+            }
+            self.identities.push(Arc::new(identity));
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn recipient_names(&self) -> &[String] {
+        &self.recipient_names
     }
 
     pub(crate) fn is_encryption_enabled(&self) -> bool {

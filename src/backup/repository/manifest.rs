@@ -47,7 +47,8 @@ pub struct BackupManifest {
     pub non_innodb_tables: Vec<String>,
     /// Checksums of a sample of tables that did not change while the backup was taken.
     pub table_checksums: Vec<TableChecksum>,
-    /// The age public keys to which the backup is encrypted; empty if it is not encrypted.
+    /// The age public keys to which the backup is encrypted, or `authentication.key` for the derived key; empty if it is
+    /// not encrypted.
     pub recipients: Vec<String>,
     /// Size of the uncompressed `mariadb-backup` stream.
     pub data_bytes: u64,

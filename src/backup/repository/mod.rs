@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! full/NAME/data.mbstream.zst[.age]    output of mariadb-backup
-//! full/NAME/backup.json                manifest; written last and deleted first, so it marks a complete backup
+//! full/NAME/backup.json                manifest; written after the data and deleted before it, so it marks a complete backup
 //! full/NAME/verified-N.json            result of the Nth verification
 //! logs/CHAIN/SEQNO-TIME-SEQNO-TIME-MAC.binlog.zst[.age]
 //! ```
@@ -15,8 +15,10 @@
 
 pub(crate) mod authenticated_frames;
 pub mod authentication;
+mod encrypted_metadata;
 pub mod encryption;
 pub(crate) mod hashing_stream;
+mod inventory;
 pub mod manifest;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -35,8 +37,10 @@ use serde::Serialize;
 
 use crate::repository::authenticated_frames::{FrameReader, FrameWriter};
 use crate::repository::authentication::AuthenticationKeys;
+use crate::repository::encrypted_metadata::{decrypt_metadata, encrypt_metadata};
 use crate::repository::encryption::EncryptionKeys;
 use crate::repository::hashing_stream::HashingStream;
+pub(crate) use crate::repository::inventory::BackupInventory;
 use crate::repository::manifest::{
     BackupManifest, MANIFEST_FORMAT, StoredBackup, VERIFICATION_FORMAT, VerificationRecord,
 };
@@ -128,46 +132,13 @@ pub struct RepositoryAccess {
 pub struct BackupRepository {
     storage: Arc<dyn ObjectStorage>,
     pub(crate) access: RepositoryAccess,
-    /// The authentic JSON files that were read recently, by storage key.
+    /// The authentic JSON files that were read recently, decrypted and by storage key.
     metadata_cache: Arc<Mutex<BTreeMap<String, CachedFile>>>,
 }
 
 struct CachedFile {
     read_at: Instant,
     content: Vec<u8>,
-}
-
-/// The backups found in the repository, grouped by completeness.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct BackupInventory {
-    /// The cluster's complete backups, oldest first.
-    pub backups: Vec<StoredBackup>,
-    /// Complete backups of clusters with other names, oldest first.
-    pub foreign: Vec<StoredBackup>,
-    /// Name of the cluster that took the newest backup; `None` if there is no backup.
-    pub owner: Option<String>,
-    /// Names of backup directories that have no `backup.json`.
-    pub unfinished: Vec<String>,
-    /// The backups whose `backup.json` is authentic or cannot be read, and that cannot be used, by name, each with the reason.
-    pub unreadable: BTreeMap<String, String>,
-    /// Storage keys of the manifests and verification records that fail authentication.
-    pub unauthenticated: Vec<String>,
-}
-
-impl BackupInventory {
-    /// Returns whether a backup called `name` has a manifest, whether or not the backup is usable.
-    pub(crate) fn has_manifest(&self, name: &str) -> bool {
-        self.backups.iter().chain(&self.foreign).any(|stored| stored.manifest.name == name)
-            || self.unreadable.contains_key(name)
-            || self.unauthenticated.contains(&manifest_key(name))
-    }
-
-    /// Returns the sequence number for a new backup. It is at least the Unix time, so that the new backup also sorts
-    /// after backups that are not visible now, for example because their authentication key is missing.
-    pub(crate) fn next_sequence_number(&self, now: Timestamp) -> u64 {
-        let numbers = self.backups.iter().chain(&self.foreign).map(|stored| stored.manifest.sequence_number);
-        numbers.max().unwrap_or(0).saturating_add(1).max(now.0 / 1000)
-    }
 }
 
 /// The binlog segments found in the repository.
@@ -204,13 +175,6 @@ impl BackupRepository {
         self.storage.space().with_context(|| format!("could not check the free space of {self}"))
     }
 
-    /// Lists the binlog segments, each with the bytes of [space](Self::space) that it takes.
-    pub(crate) fn segments_with_sizes(&self) -> Result<Vec<(BinlogSegment, u64)>> {
-        let with_size = |segment| self.storage.used_bytes(&segment_object_key(&segment)).map(|bytes| (segment, bytes));
-        let sizes: Result<_> = self.list_segments(None)?.into_iter().map(with_size).collect();
-        sizes.with_context(|| format!("could not measure the binlogs in {self}"))
-    }
-
     fn display_path(&self, key: &str) -> String {
         quote_if_spaced(format!("{}/{key}", self.storage))
     }
@@ -228,7 +192,7 @@ impl BackupRepository {
         self.metadata_cache.lock().unwrap_or_else(PoisonError::into_inner).retain(is_current);
         let (mut inventory, mut complete) = (BackupInventory::default(), Vec::new());
         for name in keys.iter().filter_map(|key| backup_name_of_key(key)).collect::<BTreeSet<&str>>() {
-            if !keys.contains(&manifest_key(name)) {
+            if !keys.contains(&manifest_key(name)) && !was_complete(name, &keys) {
                 inventory.unfinished.push(name.to_owned());
                 continue;
             }
@@ -299,7 +263,7 @@ impl BackupRepository {
         Ok(None)
     }
 
-    /// Reads and caches a JSON file from the repository. Returns `None` if it fails authentication.
+    /// Reads, decrypts and caches a JSON file from the repository. Returns `None` if it fails authentication.
     fn read_authentic_json(&self, key: &str) -> Result<Option<Vec<u8>>> {
         const MAX_JSON_BYTES: u64 = 16 << 20;
         let cache = || self.metadata_cache.lock().unwrap_or_else(PoisonError::into_inner);
@@ -313,6 +277,8 @@ impl BackupRepository {
         if !self.access.authentication.verify_json(key, &content) {
             return Ok(None);
         }
+        let content = decrypt_metadata(&self.access.encryption, content)
+            .with_context(|| format!("could not decrypt {}", self.display_path(key)))?;
         cache().insert(key.to_owned(), CachedFile { read_at: Instant::now(), content: content.clone() });
         Ok(Some(content))
     }
@@ -328,7 +294,8 @@ impl BackupRepository {
 
     /// Writes `backup.json`, which marks the backup as complete. Call this only after the backup's data is stored.
     pub(crate) fn write_manifest(&self, backup: &BackupManifest) -> Result<()> {
-        self.write_json(&manifest_key(&backup.name), &MANIFEST_FORMAT.wrap(backup))
+        let file = encrypt_metadata(&self.access.encryption, &MANIFEST_FORMAT, backup)?;
+        self.write_json(&manifest_key(&backup.name), &file)
     }
 
     pub(crate) fn record_verification(&self, name: &str, verification: &VerificationRecord) -> Result<()> {
@@ -336,7 +303,7 @@ impl BackupRepository {
         let last = self.newest_verification(name, &keys, &mut Vec::new())?.map(|(number, _)| number);
         self.write_json(
             &format!("full/{name}/verified-{:06}.json", u64::from(last.unwrap_or(0)) + 1),
-            &VERIFICATION_FORMAT.wrap(verification),
+            &encrypt_metadata(&self.access.encryption, &VERIFICATION_FORMAT, verification)?,
         )
     }
 
@@ -483,8 +450,12 @@ impl BackupRepository {
         read_content: impl FnOnce(&mut dyn Read) -> Result<T>,
     ) -> Result<T, DecodeFailure> {
         let plain = if key.ends_with(ENCRYPTED_SUFFIX) {
-            let no_key =
-                || anyhow!("{key} is encrypted, and no private key matches. Pass the right key with --identity FILE");
+            let no_key = || {
+                anyhow!(
+                    "{key} is encrypted, and no private key matches. Pass the authentication key of that time with \
+                     --authentication-key FILE, or the key for encryption.recipients with --identity FILE"
+                )
+            };
             let opened = self.access.encryption.decrypt(stored).map_err(|e| DecodeFailure::Content(e.to_string()))?;
             opened.ok_or_else(|| DecodeFailure::Other(no_key()))?
         } else {
@@ -498,18 +469,20 @@ impl BackupRepository {
         }
     }
 
-    /// Deletes all files of a complete or partial backup, starting with its manifest.
+    /// Deletes all files of a complete or partial backup. What an interrupted call leaves is a usable backup, or an
+    /// unfinished one.
     pub(crate) fn remove_backup(&self, name: &str) -> Result<()> {
         self.inventory_for_writing()?;
         let mut keys = self.list_keys(&format!("full/{name}"))?;
         // On a share, the directory could be a symbolic link to the member's data.
         keys.retain(|key| backup_name_of_key(key) == Some(name));
-        let (manifest, others): (Vec<&str>, Vec<&str>) =
-            keys.iter().map(String::as_str).partition(|key| *key == manifest_key(name));
-        // If the manifest cannot be deleted, the backup stays listed and so must stay complete.
-        self.storage
-            .remove_all(&manifest)
-            .and_then(|()| self.storage.remove_all(&others))
+        let (records, others): (Vec<&str>, Vec<&str>) =
+            keys.iter().map(String::as_str).partition(|key| parse_verification_number(name, key).is_some());
+        let (manifest, data): (Vec<&str>, Vec<&str>) = others.into_iter().partition(|key| *key == manifest_key(name));
+        // If the manifest cannot be deleted, the backup stays listed and so must keep its data.
+        [records, manifest, data]
+            .iter()
+            .try_for_each(|keys| self.storage.remove_all(keys))
             .with_context(|| format!("could not remove {name} from {self}"))
     }
 
@@ -518,8 +491,7 @@ impl BackupRepository {
     pub(crate) fn prune_binlogs(&self) -> Result<()> {
         // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
         let (keys, inventory) = (self.list_keys("logs")?, self.inventory_for_writing()?);
-        let mut manifests = inventory.unauthenticated.iter().filter(|key| key.ends_with(MANIFEST_FILE));
-        if let Some(name) = manifests.find_map(|key| backup_name_of_key(key)) {
+        if let Some(name) = inventory.unauthenticated_backups().next() {
             bail!(UnauthenticatedBackup(name.to_owned()));
         }
         if let Some(name) = inventory.unreadable.keys().next() {
@@ -538,9 +510,9 @@ impl BackupRepository {
 /// Returns whether `error` concerns only the file that was read. After a timeout or an outage, the other files are in
 /// doubt too.
 fn is_fault_of_one_file(error: &anyhow::Error) -> bool {
-    use io::ErrorKind::{IsADirectory, NotFound, PermissionDenied};
+    use io::ErrorKind::{InvalidData, IsADirectory, NotFound, PermissionDenied};
     error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()).any(|cause| {
-        matches!(cause.kind(), NotFound | PermissionDenied | IsADirectory)
+        matches!(cause.kind(), NotFound | PermissionDenied | IsADirectory | InvalidData)
             || cause.raw_os_error() == Some(nix::libc::ELOOP)
     })
 }
@@ -560,6 +532,13 @@ fn backup_name_of_key(key: &str) -> Option<&str> {
     let (name, file) = key.strip_prefix("full/")?.split_once('/')?;
     let is_recognized = [MANIFEST_FILE, "data.mbstream.zst", "verified-"].iter().any(|start| file.starts_with(start));
     (is_recognized && !file.contains('/')).then_some(name)
+}
+
+/// Returns whether a backup has data that was verified. If it lacks a manifest, that was lost, because
+/// [`BackupRepository::remove_backup`] deletes the verification records first.
+fn was_complete(name: &str, keys: &BTreeSet<String>) -> bool {
+    [true, false].iter().any(|encrypted| keys.contains(&data_object_key(name, *encrypted)))
+        && keys.iter().any(|key| parse_verification_number(name, key).is_some())
 }
 
 fn manifest_key(name: &str) -> String {

@@ -13,6 +13,7 @@ use super::*;
 use crate::args::RestorePointArgs;
 use crate::rebuild::restore_point::RestorePoint;
 use crate::repository::authentication::tests::keys;
+use crate::repository::manifest::{ReplayFailure, ReplayRecord, TableChecksum, VerificationResult};
 use crate::rules::tests::{manifest, segment, stored_backups};
 use crate::storage::DirectoryStorage;
 
@@ -226,6 +227,121 @@ fn wrong_key_is_not_corruption_but_a_changed_byte_is() {
     assert!(!format!("{misplaced:#}").contains(secret.expose_secret()));
 }
 
+/// Returns the access of a job without keys of the operator's own.
+fn default_access(letters: &str, encrypt: bool) -> RepositoryAccess {
+    let plain = access(letters);
+    RepositoryAccess { encryption: plain.encryption.with_derived_keys(&keys(letters), encrypt).unwrap(), ..plain }
+}
+
+#[test]
+fn derived_key_encrypts_and_follows_the_authentication_keys() {
+    let dir = tempfile::tempdir().unwrap();
+    let plain = put_segment(&repository_in(dir.path(), default_access("a", false)), (3, 4));
+    let encrypted = put_segment(&repository_in(dir.path(), default_access("ac", true)), (4, 5));
+    assert_eq!([plain.encrypted, encrypted.encrypted], [false, true]);
+    let without_authentication =
+        |letters| RepositoryAccess { authentication: keys("z").accepting_any_mac(), ..default_access(letters, true) };
+    let rows = [
+        (default_access("a", true), [true, true], "the same key"),
+        (default_access("ba", true), [true, true], "after a rotation"),
+        (default_access("a", false), [true, true], "after an opt-out"),
+        (without_authentication("b"), [true, false], "another key"),
+        (without_authentication("c"), [true, false], "a key that was already old"),
+    ];
+    for (access, expected, case) in rows {
+        let repository = repository_in(dir.path(), access);
+        let read = |segment| repository.read_segment(segment, |reader| Ok(io::read_to_string(reader)?));
+        assert_eq!(
+            [&plain, &encrypted].map(|segment| read(segment).is_ok_and(|text| text == "rows")),
+            expected,
+            "{case}"
+        );
+    }
+}
+
+/// Stored backups depend on this key, which the guide's script has computed.
+#[test]
+fn derived_key_is_stable() {
+    let dir = tempfile::tempdir().unwrap();
+    let segment = put_segment(&repository_in(dir.path(), default_access("a", true)), (3, 4));
+    let identity = "AGE-SECRET-KEY-PQ-1H5JGSNCPTNYFW24G58G970H9M0Z5J979W9GST7Z26R53HENKQKYQV7SWUW";
+    let encryption = EncryptionKeys::new(&[], Some(identity)).unwrap();
+    let repository = repository_in(dir.path(), RepositoryAccess { encryption, ..access("a") });
+    assert_eq!(repository.read_segment(&segment, |reader| Ok(io::read_to_string(reader)?)).unwrap(), "rows");
+}
+
+#[test]
+fn names_and_errors_are_stored_only_encrypted_and_the_rest_is_read_without_the_key() {
+    let secret = || "salaries".to_owned();
+    let manifest = BackupManifest {
+        databases: vec![secret()],
+        non_innodb_tables: vec![secret()],
+        table_checksums: vec![TableChecksum { database: secret(), table: secret(), rows: 1, checksum: 2 }],
+        ..manifest(9)
+    };
+    let replayed_to = segment((3, 4)).last;
+    let failure = Some(ReplayFailure::Transaction { id: replayed_to.into(), time: Timestamp(0), reason: secret() });
+    let results = [
+        VerificationResult::Passed { tables: 1, restore_secs: 1, broken_tables: vec![secret()] },
+        VerificationResult::Corrupt { reason: secret() },
+    ];
+    for result in results {
+        let dir = tempfile::tempdir().unwrap();
+        let repository = repository_in(dir.path(), default_access("a", true));
+        let replay = Some(ReplayRecord { sequence_number: 1, replayed_to, failure: failure.clone(), timing: None });
+        let record = VerificationRecord { result, replay, ..stored_backups("9*").remove(0).verification.unwrap() };
+        put_backup(&repository, &manifest).unwrap();
+        repository.record_verification("9", &record).unwrap();
+        for file in ["backup.json", "verified-000001.json"] {
+            let text = fs::read_to_string(dir.path().join("full/9").join(file)).unwrap();
+            assert!(!text.contains(&secret()), "{text}");
+        }
+        let whole = StoredBackup { manifest: manifest.clone(), verification: Some(record) };
+        assert_eq!(repository.inventory().unwrap().backups, std::slice::from_ref(&whole));
+        let [redacted] = repository_in(dir.path(), access("a")).inventory().unwrap().backups.try_into().unwrap();
+        assert_eq!(redacted.manifest.databases, ["(encrypted)"]);
+        assert_eq!((redacted.is_corrupt(), redacted.manifest.position), (whole.is_corrupt(), manifest.position));
+    }
+}
+
+#[test]
+fn unusable_backup_is_never_overlooked_if_it_may_be_the_newest() {
+    type Damage = fn(&Path) -> io::Result<()>;
+    let faults: [(&str, Damage); 5] = [
+        ("data file is missing", |backup| fs::remove_file(backup.join("data.mbstream.zst"))),
+        ("forged, damaged", |backup| fs::write(backup.join("backup.json"), "")),
+        ("No such file", |backup| fs::remove_file(backup.join("backup.json"))),
+        ("Is a directory", |backup| {
+            fs::remove_file(backup.join("backup.json"))?;
+            std::os::unix::fs::symlink(".", backup.join("backup.json"))
+        }),
+        ("could not read its verification", |backup| {
+            let key = format!("full/{}/verified-000001.json", backup.file_name().unwrap().display());
+            let unknown = keys("a").sign_json(&key, &serde_json::json!({ "version": 7 })).unwrap();
+            fs::write(backup.join("verified-000001.json"), unknown)
+        }),
+    ];
+    for (reason, damage) in faults {
+        let dir = tempfile::tempdir().unwrap();
+        let repository = || repository_in(dir.path(), access("a"));
+        for stored in stored_backups("3* 5*") {
+            put_backup(&repository(), &stored.manifest).unwrap();
+            repository().record_verification(&stored.manifest.name, &stored.verification.unwrap()).unwrap();
+        }
+        damage(&dir.path().join("full/5")).unwrap();
+        let inventory = repository().inventory().unwrap();
+        let error = inventory.backups_up_to_newest().unwrap_err().to_string();
+        assert!(error.contains("backup 5 may be the newest") && error.contains(reason), "{error}");
+        assert!(inventory.unfinished.is_empty(), "{reason}: the next backup would delete it");
+        repository().prune_binlogs().unwrap_err();
+
+        put_backup(&repository(), &manifest(7)).unwrap();
+        assert_eq!(names(repository().inventory().unwrap().backups_up_to_newest().unwrap()), ["3", "7"]);
+        put_backup(&repository(), &BackupManifest { finished_at: Timestamp(u64::MAX), ..manifest(8) }).unwrap();
+        assert!(repository().inventory().unwrap().backups_up_to_newest().is_err(), "a wrong clock has named 8");
+    }
+}
+
 #[test]
 fn hung_or_unmounted_directory_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
@@ -273,9 +389,12 @@ fn backup_and_binlogs_of_every_release_are_authenticated_and_decrypted() {
         .filter(|dir| dir.join("repository").exists())
     {
         let keys: serde_json::Value = serde_json::from_slice(&fs::read(dir.join("keys.json")).unwrap()).unwrap();
+        let authentication = AuthenticationKeys::new(keys["authentication_key"].as_str().unwrap(), []).unwrap();
         let access = RepositoryAccess {
-            encryption: EncryptionKeys::new(&[], keys["identity"].as_str()).unwrap(),
-            authentication: AuthenticationKeys::new(keys["authentication_key"].as_str().unwrap(), []).unwrap(),
+            encryption: EncryptionKeys::new(&[], keys["identity"].as_str())
+                .and_then(|encryption| encryption.with_derived_keys(&authentication, true))
+                .unwrap(),
+            authentication,
             cluster: None,
             claims_ownership: false,
         };

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 
-use super::binlog_chain::{BinlogSegment, is_segment_expired};
 use crate::repository::manifest::StoredBackup;
 
 /// Returns whether `time` is so far ahead of `now` that one of the two clocks must be wrong.
@@ -34,28 +33,6 @@ pub fn expired_backups(
         newer().count() >= keep && is_old(backup) && newer().any(is_old) && newer().any(replaces)
     };
     backups.iter().enumerate().filter(is_expired).map(|(_, backup)| backup).collect()
-}
-
-/// Returns the backups that may be deleted before their time for lack of space, oldest first.
-pub fn expendable_backups(backups: &[StoredBackup]) -> Vec<&StoredBackup> {
-    expired_backups(backups, 1, Duration::ZERO, Timestamp(u64::MAX))
-}
-
-/// Returns the fewest [expendable](expendable_backups) backups that free `missing_bytes`, together with the binlog
-/// segments that only they need; `None` if all would not be enough. `segments` has the stored size of each segment.
-pub fn backups_to_displace<'a>(
-    backups: &'a [StoredBackup],
-    segments: &[(BinlogSegment, u64)],
-    missing_bytes: u64,
-) -> Option<Vec<&'a StoredBackup>> {
-    let frees_enough = |displaced: &&[&StoredBackup]| {
-        let remaining: Vec<_> = backups.iter().filter(|backup| !displaced.contains(backup)).cloned().collect();
-        let binlogs =
-            segments.iter().filter(|(segment, _)| is_segment_expired(&remaining, segment)).map(|(_, bytes)| *bytes);
-        displaced.iter().map(|backup| backup.manifest.stored_bytes).chain(binlogs).sum::<u64>() >= missing_bytes
-    };
-    let expendable = expendable_backups(backups);
-    (0..=expendable.len()).filter_map(|count| expendable.get(..count)).find(frees_enough).map(<[_]>::to_vec)
 }
 
 /// Estimates the size of a new backup.

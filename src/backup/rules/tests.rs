@@ -200,27 +200,6 @@ fn sized_backups(description: &str) -> Vec<StoredBackup> {
 }
 
 #[test]
-fn new_backup_displaces_the_oldest_but_never_the_last_verified() {
-    let rows = [
-        ("1 2 3*", 0, 100, Some("1"), "no more than needed"),
-        ("1 2 3*", 0, 101, Some("1 2"), "several"),
-        ("1 2 3*", 400, 500, Some("1"), "its binlogs go with it"),
-        ("1* 2 3", 0, 100, Some("2"), "the verified one stays"),
-        ("1* 2 3", 400, 101, None, "so do its binlogs, and nothing is deleted in vain"),
-        ("1* 2h*", 0, 1, None, "the last one of other data stays"),
-    ];
-    check_all_rows(rows, |(all, binlog_bytes, missing_bytes, expected, case)| {
-        let backups = sized_backups(all);
-        let [first, second] = [0, 1].map(|index| backups[index].manifest.chain_position.clone().unwrap());
-        let (after, last) = (first.last_commit, second.last_commit);
-        let segment = BinlogSegment { chain: first.chain, after, last, encrypted: false, name_mac: String::new() };
-        let names = super::retention::backups_to_displace(&backups, &[(segment, binlog_bytes)], missing_bytes)
-            .map(|found| found.iter().map(|item| &*item.manifest.name).collect::<Vec<_>>().join(" "));
-        assert_eq!(names.as_deref(), expected, "{case}");
-    });
-}
-
-#[test]
 fn size_of_a_backup_is_estimated_from_the_previous_one() {
     let mut previous = sized_backups("1").remove(0);
     previous.manifest.stored_bytes = 20;

@@ -96,10 +96,6 @@ impl ObjectStorage for DirectoryStorage {
         })
     }
 
-    fn used_bytes(&self, key: &str) -> Result<u64> {
-        self.with_path(key, |path| Ok(fs::symlink_metadata(path)?.len()))
-    }
-
     fn remove(&self, key: &str) -> Result<()> {
         self.with_path(key, |path| match fs::remove_file(path) {
             Err(e) if e.kind() == ErrorKind::NotFound => Ok(()),

@@ -35,10 +35,6 @@ pub(crate) trait ObjectStorage: Display + Send + Sync {
     fn space(&self) -> Result<Option<StorageSpace>> {
         Ok(None)
     }
-    /// Returns how much of the limited [space](Self::space) an object takes.
-    fn used_bytes(&self, _key: &str) -> Result<u64> {
-        Ok(0)
-    }
     /// Deletes an object. Succeeds if the object does not exist.
     fn remove(&self, key: &str) -> Result<()>;
     /// Deletes objects like [`Self::remove`], in any order and with as few requests as the storage allows. An

@@ -33,6 +33,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 use protocol::rules::data_rank::{DataRank, data_rank};
 use protocol::rules::switchover::find_observation;
+use protocol::shell_commands::BACKUP_COMMAND;
 
 use crate::binlog::LOCAL_GTID_DOMAIN_ID;
 use crate::binlog::local_files::{BinlogFilesSnapshot, BinlogRange};
@@ -45,7 +46,7 @@ use crate::rebuild::server_settings::query_server_settings;
 use crate::repository::manifest::{BackupChainPosition, BackupManifest, BackupTrigger, StoredBackup};
 use crate::repository::{UnauthenticatedBackup, data_object_key};
 use crate::rules::binlog_chain::last_commit_in_chain;
-use crate::rules::retention::{backups_to_displace, estimate_stored_bytes, expendable_backups, expired_backups};
+use crate::rules::retention::{estimate_stored_bytes, expired_backups};
 use crate::rules::task_assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::run_or_follow_task::run_or_follow_task;
 use crate::tables::checksums::TableChecksumSample;
@@ -123,7 +124,6 @@ pub fn create_backup_and_prune(context: &BackupContext, trigger: BackupTrigger) 
         ));
         if !is_restore_running(&context.poll_members()) {
             prune_errors.extend(remove_expired_backups(context));
-            prune_errors.extend(keep_room_for_verification(context, &backup).err());
             prune_errors.extend(context.repository.prune_binlogs().err());
         }
         report_prune_errors(context, &prune_errors)
@@ -146,58 +146,58 @@ fn report_prune_errors(context: &BackupContext, errors: &[anyhow::Error]) -> Res
 
 /// Deletes the backups that are past their retention. Returns an error for each one that remains.
 fn remove_expired_backups(context: &BackupContext) -> Vec<anyhow::Error> {
-    let backups = match context.repository.inventory() {
-        Ok(inventory) => inventory.backups,
+    let inventory = match context.repository.inventory() {
+        Ok(inventory) => inventory,
         Err(e) => return vec![e],
     };
     let remove = |StoredBackup { manifest, .. }: &StoredBackup| {
         context.repository.remove_backup(&manifest.name).inspect(|()| print_backup_removed(&manifest.name)).err()
     };
-    let expired = expired_backups(&backups, context.config.keep, context.config.keep_for, clock::now());
+    // An unusable backup neither expires nor replaces another.
+    let backups = inventory.backups_ignoring_unusable();
+    let expired = expired_backups(backups, context.config.keep, context.config.keep_for, clock::now());
     expired.into_iter().filter_map(remove).collect()
 }
 
-/// Deletes old backups if a new one needs their space. Fails without deleting any if that would not be enough.
-fn make_room(context: &BackupContext) -> Result<()> {
-    let repository = &context.repository;
-    let Some(space) = repository.space()? else { return Ok(()) };
-    let backups = repository.inventory_for_writing()?.backups;
-    let data_bytes = DataDir::new(&context.member.mariadb.data_dir).estimate_sst_size_bytes()?;
-    let needed_bytes = estimate_stored_bytes(backups.last(), data_bytes);
-    let Some(missing_bytes @ 1..) = needed_bytes.checked_sub(space.free_bytes) else { return Ok(()) };
-    let Some(displaced) = backups_to_displace(&backups, &repository.segments_with_sizes()?, missing_bytes) else {
-        bail!(
-            "the backup needs about {}, but {repository} has room for {}, and deleting older backups would not free \
-             enough. Free some space, or enlarge the disk",
-            format_bytes(needed_bytes),
-            format_bytes(space.free_bytes)
-        )
-    };
-    let is_in_use = is_restore_running(&context.poll_members());
-    ensure!(!is_in_use, "{repository} is short of space, and no backup is deleted while a restore is running");
-    // If the binlogs cannot be pruned, this fails before any backup is deleted in vain.
-    repository.prune_binlogs()?;
-    displaced.into_iter().try_for_each(|backup| remove_backup_early(context, backup))?;
-    repository.prune_binlogs()
-}
-
-/// Deletes one old backup if the backups on the data disk leave no room to verify `newest`. Their number then stops
-/// growing, but a disk that is full only for a day does not cost them all.
-fn keep_room_for_verification(context: &BackupContext, newest: &BackupManifest) -> Result<()> {
-    let needed_bytes = staging_bytes(context, newest)?;
-    if context.repository.space()?.is_some_and(|space| space.is_data_disk && space.free_bytes < needed_bytes)
-        && let Some(oldest) = expendable_backups(&context.repository.inventory()?.backups).first()
-    {
-        remove_backup_early(context, oldest)?;
+/// Fails unless the repository has room for a new backup, once the backups past their retention are deleted.
+fn ensure_room(context: &BackupContext) -> Result<()> {
+    if describe_lack_of_room(context)?.is_none() {
+        return Ok(());
     }
-    Ok(())
+    // Backups expire with time, and when the operator shortens the retention to make room.
+    if !is_restore_running(&context.poll_members()) {
+        let mut errors = remove_expired_backups(context);
+        errors.extend(context.repository.prune_binlogs().err());
+        report_prune_errors(context, &errors)?;
+    }
+    let Some(shortage) = describe_lack_of_room(context)? else { return Ok(()) };
+    bail!("{shortage}. Enlarge the disk, lower keep and keep_for, or delete a backup with `{BACKUP_COMMAND} remove`")
 }
 
-fn remove_backup_early(context: &BackupContext, backup: &StoredBackup) -> Result<()> {
-    let (repository, name) = (&context.repository, &backup.manifest.name);
-    repository.remove_backup(name)?;
-    print_wrapped(&format!("Warning: removed {name} early, because {repository} is short of space."));
-    Ok(())
+fn describe_lack_of_room(context: &BackupContext) -> Result<Option<String>> {
+    let repository = &context.repository;
+    let Some(space) = repository.space()? else { return Ok(None) };
+    let inventory = repository.inventory_for_writing()?;
+    let previous = inventory.backups_ignoring_unusable().last();
+    let data_bytes = DataDir::new(&context.member.mariadb.data_dir).estimate_sst_size_bytes()?;
+    let backup_bytes = estimate_stored_bytes(previous, data_bytes);
+    // Backups that fill the data disk could be neither verified nor restored, and would take the server's space.
+    let restore_bytes = match previous {
+        Some(previous) if space.is_data_disk => staging_bytes(context, &previous.manifest)?,
+        _ => 0,
+    };
+    if backup_bytes.saturating_add(restore_bytes) <= space.free_bytes {
+        return Ok(None);
+    }
+    let restore = match restore_bytes {
+        0 => String::new(),
+        bytes => format!(" and must leave {} for a verification or restore", format_bytes(bytes)),
+    };
+    Ok(Some(format!(
+        "the backup needs about {}{restore}, but {repository} has room for {}",
+        format_bytes(backup_bytes),
+        format_bytes(space.free_bytes)
+    )))
 }
 
 fn format_name_timestamp(time: Timestamp) -> String {
@@ -232,7 +232,7 @@ fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) ->
         heartbeat::commit_marker_transaction(server).context("could not commit a marker transaction")?;
         Ok((TableChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
     })?;
-    make_room(context)?;
+    ensure_room(context)?;
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
     let (tool_log, data_bytes, (stored_bytes, sha256)) = stream_backup(context, &name)?;
     if mariabackup_log::backup_ran_without_desync(&mariadbd::read_error_log_from(&context.member, error_log_offset)) {
@@ -253,7 +253,8 @@ fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) ->
         let inventory = context.repository.inventory()?;
         let chain_position = match log_from.zip(tool_log.binlog_coordinates) {
             Some((from, (file, length))) => {
-                let chain = continuable_chain(context, server, &inventory.backups)?.unwrap_or_else(|| name.clone());
+                let backups = inventory.backups_ignoring_unusable();
+                let chain = continuable_chain(context, server, backups)?.unwrap_or_else(|| name.clone());
                 BinlogFilesSnapshot::from_server(server)?
                     .and_then(|log| find_chain_position(&log.truncated_at(&file, length)?, &from, chain))
             }
@@ -276,7 +277,7 @@ fn take_backup(context: &BackupContext, name: String, trigger: BackupTrigger) ->
             non_innodb_tables: find_non_innodb_tables(&context.member.mariadb.data_dir)
                 .context("could not list the tables that do not use InnoDB")?,
             table_checksums: sample.into_checksums_of_unchanged_tables(server),
-            recipients: context.config.recipients.clone(),
+            recipients: context.repository.access.encryption.recipient_names().to_vec(),
             data_bytes,
             stored_bytes,
             sha256,

@@ -25,7 +25,8 @@ use crate::verify::replay::{record_verification, replay_up_to};
 
 /// Implements the `verify` errand. Succeeds only if this member or the selected verifier has verified a backup.
 pub fn run_verify_errand(context: &BackupContext) -> Result<ProgramExit> {
-    let bytes = context.repository.inventory()?.backups.last().map_or(0, |newest| newest.manifest.data_bytes);
+    let inventory = context.repository.inventory()?;
+    let bytes = inventory.backups_ignoring_unusable().last().map_or(0, |newest| newest.manifest.data_bytes);
     let peers = context.poll_members();
     let verifier = select_verifier(&peers, bytes).unwrap_or(&context.member.instance);
     run_or_follow_task(context, BackupTask::Verify, &peers, verifier, || verify_backup_locally(context, None))
@@ -34,9 +35,17 @@ pub fn run_verify_errand(context: &BackupContext) -> Result<ProgramExit> {
 /// Verifies the backup called `name`, or else the newest, and records the result in the repository. Without a name,
 /// it then replays the binlogs between older backups that no verification has covered.
 pub fn verify_backup_locally(context: &BackupContext, name: Option<&str>) -> Result<ProgramExit> {
-    // Select the newest backup even if it is known to be corrupt: the errand must not pass by using an older one.
-    let newest = context.repository.inventory()?.backups.pop().map(|newest| newest.manifest.name);
-    let stored = select_backup(&context.repository, name.or(newest.as_deref()), RecoveryTarget::Backup)?;
+    let stored = match name {
+        Some(name) => select_backup(&context.repository, Some(name), RecoveryTarget::Backup)?,
+        // Select the newest backup even if it is known to be corrupt: the errand must not pass by using an older one.
+        None => match context.repository.inventory()?.backups_up_to_newest() {
+            Ok(backups) => {
+                backups.last().cloned().with_context(|| format!("there is no backup in {}", context.repository))?
+            }
+            // The errand on the other members waits for this record.
+            Err(error) => return context.run_and_record_failure(BackupTask::Verify, || Err(error)),
+        },
+    };
     context.run_and_record_failure(BackupTask::Verify, || {
         if let Some(found) = verify_backup(context, &stored, ReplayExtent::AllBinlogs)? {
             bail!("the binlogs after backup {} cannot all be applied: {found}", stored.manifest.name);
@@ -60,7 +69,7 @@ fn verify_older_binlogs(context: &BackupContext) -> Result<()> {
     loop {
         // List again after each replay, which may have covered several backups.
         let (inventory, segments) = context.repository.inventory_with_segments()?;
-        let coverage = BackupCoverage::new(&inventory.backups, &segments);
+        let coverage = BackupCoverage::new(inventory.backups_ignoring_unusable(), &segments);
         let mut pending = coverage.backups_with_unverified_binlogs().into_iter().map(|reach| reach.backup);
         let Some(stored) = pending.find(|stored| !attempted.contains(&stored.manifest.name)) else { return Ok(()) };
         let name = &stored.manifest.name;
@@ -115,7 +124,7 @@ fn restore_and_check(
     context.record_failure(BackupTask::Verify, String::new())?;
     server.stop()?;
     let (inventory, segments) = context.repository.inventory_with_segments()?;
-    let coverage = BackupCoverage::new(&inventory.backups, &segments);
+    let coverage = BackupCoverage::new(inventory.backups_ignoring_unusable(), &segments);
     let reach = coverage.reach_of(&stored.manifest.name).context("the backup was removed during its verification")?;
     let end = match extent {
         ReplayExtent::AllBinlogs => reach.archived_end,

@@ -88,7 +88,8 @@ pub(crate) fn record_verification(
     result: VerificationResult,
     outcome: Option<ReplayOutcome>,
 ) -> Result<()> {
-    let backups = context.repository.inventory()?.backups;
+    let inventory = context.repository.inventory()?;
+    let backups = inventory.backups_ignoring_unusable();
     let numbers = backups.iter().filter_map(|backup| Some(backup.verification.as_ref()?.sequence_number));
     let sequence_number = numbers.max().unwrap_or(0).saturating_add(1);
     let replay = match outcome {

@@ -54,11 +54,13 @@ class Lab
     # Unmonitors all services, then runs the drain scripts in parallel. As in BOSH, stdout must be exactly one integer,
     # and the exit status is then ignored. A negative integer means "wait that many seconds and call me again".
     # `job_change` is "job_changed" for an update or restart on the same VM, and "job_shutdown" otherwise.
-    def drain(job_change = 'job_shutdown', resize: false)
+    # `new_packages` are those that such an update installs.
+    def drain(job_change = 'job_shutdown', new_packages = [], resize: false)
+      arguments = [job_change, 'hash_unchanged', *new_packages]
       unmonitor
       draining = jobs.select { |j| script?(j, 'drain') }
       threads = draining.map do |job|
-        Thread.new { drain_job(job, job_change, draining.size, resize) }.tap { |it| it.report_on_exception = false }
+        Thread.new { drain_job(job, arguments, draining.size, resize) }.tap { |it| it.report_on_exception = false }
       end
       threads.map(&:value).join
     end
@@ -147,10 +149,9 @@ class Lab
       result
     end
 
-    def drain_job(job, job_change, total, resize)
+    def drain_job(job, arguments, total, resize)
       env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}',
               'BOSH_JOB_NEXT_STATE' => JSON.dump(persistent_disk: resize ? 2048 : 1024) }
-      arguments = [job_change, 'hash_unchanged']
       loop do
         result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: SCRIPT_ENV.merge(env),
                           limit: SCRIPT_TIMEOUT)

@@ -3,6 +3,7 @@
 require_relative 'job_templates'
 require_relative 'manifest'
 require_relative 'bosh_agent'
+require_relative 'bosh_dns_addon'
 require_relative 'placement'
 
 class Lab
@@ -96,6 +97,7 @@ class Lab
       agent = BoshAgent.new(vm)
       vm.clear_stopped
       agent.apply(rendered) if rendered
+      dns_addon.stop(vm) if agent.jobs.include?(BoshDnsAddon::JOB)
       agent.run_script('pre-start')
       agent.start
       agent.wait_running
@@ -103,11 +105,12 @@ class Lab
     end
 
     # BOSH's stop sequence: pre-stop (while still monitored), drain, monit stop, post-stop.
-    def stop_instance(vm, reason:, skip_drain: false)
+    def stop_instance(vm, reason:, skip_drain: false, new_packages: [])
       agent = BoshAgent.new(vm)
       unless skip_drain
         agent.run_script('pre-stop', env: NEXT_STATE_ENV.fetch(reason))
-        agent.drain(reason == :update ? 'job_changed' : 'job_shutdown', resize: reason == :migrate_disk)
+        change = reason == :update ? ['job_changed', new_packages] : ['job_shutdown']
+        agent.drain(*change, resize: reason == :migrate_disk)
       end
       agent.unmonitor
       agent.stop
@@ -119,17 +122,20 @@ class Lab
 
     def render(instance)
       group = @manifest.groups.find { |g| g['name'] == instance['group'] }
-      group.fetch('jobs').to_h do |job|
+      jobs = group.fetch('jobs').to_h do |job|
         renderer = job_templates(job.fetch('name'))
         context = { properties: properties(job), links: links(renderer), spec: spec(instance) }
         files = renderer.destinations.to_h { |file| [file, renderer.render(file, **context)] }
         [job['name'], files]
       end
+      @manifest.dns_addresses? ? jobs.merge(BoshDnsAddon::JOB => dns_addon.files) : jobs
     rescue StandardError => e
       raise Error, "cannot render templates for #{instance['name']}: #{e.message}"
     end
 
     private
+
+    def dns_addon = BoshDnsAddon.new(@manifest.stemcell)
 
     # Cached, because resolving each link consults the spec of every job.
     def job_templates(name) = (@job_templates ||= {})[name] ||= JobTemplates::Job.new(@lab.release, name)
@@ -220,7 +226,10 @@ class Lab
 
       stopped = vm.stopped?
       stop_reason = (:recreate if recreate) || (migrate ? :migrate_disk : :update)
-      stop_instance(vm, reason: stop_reason, skip_drain: skip_drain) unless created || stopped
+      unless created || stopped
+        stop_instance(vm, reason: stop_reason, skip_drain: skip_drain,
+                      new_packages: packages_of(rendered.keys) - packages_of(agent.jobs))
+      end
       vm.migrate_disk(instance['disk']) if migrate
       vm = replace_vm(vm) if recreate || instance.key?('next_number')
       if instance.key?('dns_group')
@@ -230,6 +239,8 @@ class Lab
       BoshAgent.new(vm).apply(rendered)
       start_instance(vm, rendered: nil) if start && !stopped
     end
+
+    def packages_of(jobs) = (jobs - [BoshDnsAddon::JOB]).flat_map { |job| job_templates(job).packages }.uniq
 
     def replace_vm(vm)
       vm.remove

@@ -7,6 +7,8 @@ hostname "$name"
 mkdir -p /var/vcap
 mount --bind "$root/vcap" /var/vcap
 mount --bind "$root/resolv.conf" /etc/resolv.conf
+# The network namespace outlives a VM that lost power while its BOSH DNS was stopped.
+nft 'add table inet dns; delete table inet dns'
 # Like the BOSH agent. MariaDB's scripts look up the host name, and would otherwise wait 5 s for a DNS timeout.
 echo "127.0.0.1 localhost $name" >"$root/hosts"
 mount --bind "$root/hosts" /etc/hosts

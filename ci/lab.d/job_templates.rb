@@ -121,6 +121,7 @@ module JobTemplates
 
     def destinations = @spec.fetch('templates', {}).values + ['monit']
     def property_names = @spec.fetch('properties', {}).keys
+    def packages = @spec['packages'] || []
     def consumes = (@spec['consumes'] || []).map { |c| c['name'] }
 
     # Maps the name of each provided link to the properties that it exposes.

@@ -22,6 +22,7 @@ class Lab
     def deployment = @tree.fetch('name')
     def groups = @variables.fill(@tree.fetch('instance_groups'))
     def update = @tree.fetch('update', {})
+    def stemcell = @tree.dig('stemcells', 0, 'os')
     def to_yaml = YAML.dump(@tree)
     def dns_addresses? = @tree.dig('features', 'use_dns_addresses') == true
 

@@ -4,7 +4,7 @@ require 'fileutils'
 require 'open3'
 require 'tmpdir'
 
-# Boots the host's systemd in a container, with one unit in place of the noble stemcell's monit.service.
+# Boots the host's systemd in a container, with one unit in place of the one that runs a stemcell's monit.
 RSpec.describe "systemd's task limit", :packages do
   # nspawn does not remove its control groups.
   around do |example|
@@ -16,28 +16,30 @@ RSpec.describe "systemd's task limit", :packages do
     (groups.call - before).sort.reverse_each { |group| Dir.rmdir(group) }
   end
 
-  it 'is lifted for the unit that starts MariaDB, and stays lifted after a reload' do
-    Dir.mktmpdir do |root|
-      FileUtils.mkdir_p(%w[etc/systemd/system usr].map { |dir| "#{root}/#{dir}" })
-      %w[bin sbin lib lib64].each { |dir| File.symlink("usr/#{dir}", "#{root}/#{dir}") }
-      FileUtils.cp('/etc/os-release', "#{root}/etc")
-      FileUtils.install(File.join(RELEASE_DIR, 'jobs/mariadb/templates/bin/lift-task-limit'), root, mode: 0o755)
-      show = 'systemctl show -p TasksMax monit.service >>/limits'
-      File.write("#{root}/etc/systemd/system/monit.service", <<~UNIT)
-        [Unit]
-        DefaultDependencies=no
-        SuccessAction=exit-force
-        FailureAction=exit-force
-        [Service]
-        ExecStart=/bin/sh -c '#{show}; /lift-task-limit; #{show}; systemctl daemon-reload; #{show}'
-      UNIT
-      options = %w[--bind-ro=/usr --register=no --keep-unit --private-network --console=pipe --boot
-                   systemd.unit=monit.service]
-      output, = Open3.capture2e('timeout', '-k', '5', '120', 'unshare', '--mount', 'systemd-nspawn', '--directory',
-                                root, *options, stdin_data: '')
-      expect(File).to exist("#{root}/limits"), output
-      expect(File.readlines("#{root}/limits", chomp: true))
-        .to match([/\ATasksMax=\d+\z/, 'TasksMax=infinity', 'TasksMax=infinity'])
+  { 'noble' => 'monit.service', 'jammy' => 'runit.service' }.each do |stemcell, unit|
+    it "is lifted for #{unit}, which starts MariaDB on #{stemcell}, and stays lifted after a reload" do
+      Dir.mktmpdir do |root|
+        FileUtils.mkdir_p(%w[etc/systemd/system usr].map { |dir| "#{root}/#{dir}" })
+        %w[bin sbin lib lib64].each { |dir| File.symlink("usr/#{dir}", "#{root}/#{dir}") }
+        FileUtils.cp('/etc/os-release', "#{root}/etc")
+        FileUtils.install(File.join(RELEASE_DIR, 'jobs/mariadb/templates/bin/lift-task-limit'), root, mode: 0o755)
+        show = "systemctl show -p TasksMax #{unit} >>/limits"
+        File.write("#{root}/etc/systemd/system/#{unit}", <<~UNIT)
+          [Unit]
+          DefaultDependencies=no
+          SuccessAction=exit-force
+          FailureAction=exit-force
+          [Service]
+          ExecStart=/bin/sh -c '#{show}; /lift-task-limit; #{show}; systemctl daemon-reload; #{show}'
+        UNIT
+        options = %W[--bind-ro=/usr --register=no --keep-unit --private-network --console=pipe --boot
+                     systemd.unit=#{unit}]
+        output, = Open3.capture2e('timeout', '-k', '5', '120', 'unshare', '--mount', 'systemd-nspawn', '--directory',
+                                  root, *options, stdin_data: '')
+        expect(File).to exist("#{root}/limits"), output
+        expect(File.readlines("#{root}/limits", chomp: true))
+          .to match([/\ATasksMax=\d+\z/, 'TasksMax=infinity', 'TasksMax=infinity'])
+      end
     end
   end
 end

@@ -126,6 +126,22 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
     expect(check('--table', 'orders')).to match([2, include('expected DB.TABLE')])
   end
 
+  it 'prints names as users know them, on one line, and accepts them as printed' do
+    without_guards do
+      create('`Billing-Prod`', "CREATE TABLE `Größe` (n INT); CREATE TABLE `a/b.c\nd` (id INT PRIMARY KEY) ENGINE=Aria")
+    end
+    printed = ['Billing-Prod.Größe', 'Billing-Prod.`a/b.c\nd`']
+    printed.each do |name|
+      wait_warning('UnsafeTables', /#{Regexp.escape(name)}/)
+      expect(ctl(0, 'check-data', '--table', name.downcase).out.b).to start_with("identical  #{name}: 0 rows\n".b)
+    end
+    ["mysql/#{lab.vm(1).instance['id']}", 'MySQL-1', lab.address(1)].each do |member|
+      wait("#{member} to be accepted") { ctl(0, 'restart', '--dry-run', member).text == 'Restart order: mysql/1.' }
+    end
+  ensure
+    lab.sql(0, 'DROP DATABASE `Billing-Prod`')
+  end
+
   it 'is incomplete while a member cannot be read' do
     lab.monit(2, 'stop', 'galera-agent')
     wait('the agent to stop') { observation(2).empty? }

@@ -17,6 +17,11 @@ pub fn sanitize_for_terminal(text: &str) -> String {
     text.char_indices().map(|(at, c)| if c.is_control() && c != '\n' && !is_color_code(at) { ' ' } else { c }).collect()
 }
 
+/// Writes each control character as an escape such as `\n`, so that a client-chosen name stays on one line.
+pub fn escape_control_characters(name: &str) -> String {
+    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+}
+
 /// Wraps `text` to [`TERMINAL_WIDTH`] columns after `indent`, with continuation lines indented by two more spaces.
 /// Words and commands in backticks are never split, so that they can be copied.
 pub fn wrap_indented(indent: &str, text: &str) -> String {

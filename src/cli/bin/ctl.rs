@@ -37,7 +37,7 @@ const ARBITRATOR_CONFIG: &str = "/var/vcap/jobs/arbitrator/config/galera-arbitra
 /// Inspect and manage a MariaDB Galera cluster
 ///
 /// Run galera-ctl as root on the VM of any member. `status` and `diagnose` also work on an arbitrator. A MEMBER is
-/// written as its BOSH instance group and index, such as mysql/1.
+/// written as mysql/1, or as BOSH or Galera prints it: mysql/ID, mysql-1 or its address.
 ///
 /// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration; 3 refused, nothing was changed.
 #[derive(Parser)]

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use clap::Args;
 use host::config::{BootstrapConfig, ConfigError, MemberConfig};
+use host::program::member_argument::resolve_member_name;
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::bootstrap::ForcedBootstrap;
 use report::pre_bootstrap_recorder::FullReportRecorder;
@@ -51,10 +52,11 @@ impl BootstrapArgs {
 
     /// Runs the bootstrap. `program` names this run as the coordinator. The caller must have dropped root privileges.
     pub fn run(self, config: BootstrapConfig, program: &str) -> Result<ProgramExit> {
+        let resolve = |typed: &String| resolve_member_name(&config.cluster, typed);
         let force = self.member.map(|node| ForcedBootstrap {
-            node,
-            accept_missing: self.accept_missing,
-            accept_alive: self.accept_alive,
+            node: resolve(&node),
+            accept_missing: self.accept_missing.iter().map(resolve).collect(),
+            accept_alive: self.accept_alive.iter().map(resolve).collect(),
             new_state_uuid: self.new_state_uuid,
             ..ForcedBootstrap::default()
         });

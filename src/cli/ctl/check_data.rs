@@ -7,15 +7,15 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use consistency::data_check::{
-    CheckOptions, CheckReport, CheckResult, CheckTrigger, DEFAULT_ROWS_PER_SECOND, Progress, TableName, TableOutcome,
-    TableReport, run_data_check,
+    CheckOptions, CheckReport, CheckResult, CheckTrigger, DEFAULT_ROWS_PER_SECOND, Progress, TableOutcome, TableReport,
+    resolve_scope, run_data_check,
 };
 use host::config::MemberConfig;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_approx_duration, format_names};
 use serde::Serialize;
-use terminal::{sanitize_for_terminal, wrap_indented};
+use terminal::{escape_control_characters, sanitize_for_terminal, wrap_indented};
 
 const EXIT_DIFFERENT: u8 = 4;
 const EXIT_INCOMPLETE: u8 = 5;
@@ -27,7 +27,7 @@ pub struct CheckDataArgs {
     databases: Vec<String>,
     /// Check only this table; can be repeated
     #[arg(long = "table", value_name = "DB.TABLE")]
-    tables: Vec<TableName>,
+    tables: Vec<String>,
     /// Maximum number of rows to check per second; 0 means unlimited
     #[arg(long, value_name = "N", default_value_t = DEFAULT_ROWS_PER_SECOND)]
     rows_per_second: u64,
@@ -45,9 +45,10 @@ struct JsonReport<'a> {
 
 impl CheckDataArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
+        let (databases, tables) = resolve_scope(config, &self.databases, &self.tables)?;
         let options = CheckOptions {
-            databases: self.databases,
-            tables: self.tables,
+            databases,
+            tables,
             rows_per_second: NonZeroU64::new(self.rows_per_second),
             trigger: CheckTrigger::Operator,
         };
@@ -56,7 +57,7 @@ impl CheckDataArgs {
         let report = run_data_check(config, &options, &mut |progress| {
             if progress.elapsed >= next_line_at {
                 next_line_at = progress.elapsed + interval;
-                let _ = writeln!(stderr(), "{}", sanitize_for_terminal(&render_progress(progress)));
+                let _ = writeln!(stderr(), "{}", escape_control_characters(&render_progress(progress)));
             }
         })?;
         if self.json {
@@ -93,17 +94,18 @@ fn render_table(table: &TableReport) -> String {
     let (label, detail) = match &table.outcome {
         TableOutcome::Identical => ("identical", format_count(table.rows, "row")),
         TableOutcome::RowsDiffer { groups, detail, sample_keys } => {
-            let keys: String = sample_keys.iter().map(|key| format!("\n             {key}")).collect();
-            ("DIFFERENT", format!("{detail}{}{keys}", render_groups(groups)))
+            let keys: String =
+                sample_keys.iter().map(|key| format!("\n             {}", escape_control_characters(key))).collect();
+            ("DIFFERENT", format!("{}{}{keys}", escape_control_characters(detail), render_groups(groups)))
         }
         TableOutcome::DefinitionDiffers { groups } => {
             ("DIFFERENT", format!("the definition differs or is missing; rows not compared{}", render_groups(groups)))
         }
-        TableOutcome::Incomplete { reason } => ("INCOMPLETE", reason.clone()),
+        TableOutcome::Incomplete { reason } => ("INCOMPLETE", escape_control_characters(reason)),
         TableOutcome::Skipped { reason } => ("skipped", reason.clone()),
         TableOutcome::Dropped => ("skipped", "the table was dropped".to_owned()),
     };
-    format!("{label:<10} {}: {detail}", table.name)
+    format!("{label:<10} {}: {detail}", escape_control_characters(&table.name.to_string()))
 }
 
 fn format_count(count: u64, noun: &str) -> String {
@@ -113,7 +115,8 @@ fn format_count(count: u64, noun: &str) -> String {
 fn render_report(report: &CheckReport) -> String {
     let mut lines: Vec<String> = report.tables.iter().map(render_table).collect();
     lines.extend(report.definition_differences.iter().map(|difference| {
-        format!("DIFFERENT  {}: {}{}", difference.object, difference.detail, render_groups(&difference.groups))
+        let summary = escape_control_characters(&format!("{}: {}", difference.object, difference.detail));
+        format!("DIFFERENT  {summary}{}", render_groups(&difference.groups))
     }));
     lines.extend(report.absent_members.iter().map(|failure| format!("Not compared: {}", failure.reason)));
     lines.extend(report.store_failures.iter().map(|failure| format!("Result not stored: {}", failure.reason)));

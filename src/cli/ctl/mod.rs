@@ -53,8 +53,11 @@ pub struct LocalMemberArgs {
 impl LocalMemberArgs {
     /// Fails if the operator named a member other than `local_name`.
     fn ensure_is_local(&self, cluster: &ClusterTopology, local_name: &str) -> Result<(), ConfigError> {
-        let Some(name) = self.member.as_deref().filter(|name| *name != local_name) else { return Ok(()) };
-        find_member(cluster, name)?;
+        let Some(typed) = &self.member else { return Ok(()) };
+        let name = &find_member(cluster, typed)?.name;
+        if name == local_name {
+            return Ok(());
+        }
         Err(ConfigError::new(format!(
             "this command acts only on the member on this VM, {local_name}. Run it on {name}: `bosh ssh {name}`"
         )))
@@ -102,7 +105,7 @@ mod tests {
             let args = LocalMemberArgs { member: Some(name.to_owned()) };
             args.ensure_is_local(&cluster_of_size(2), "mysql/0").map_err(|error| error.to_string())
         };
-        assert_eq!(check("mysql/0"), Ok(()));
+        assert_eq!([check("mysql/0"), check("mysql-0")], [Ok(()), Ok(())]);
         assert!(check("mysql/1").unwrap_err().ends_with("`bosh ssh mysql/1`"));
         assert_eq!(check("mysql/7").unwrap_err(), "mysql/7 is not a member; members are mysql/0, mysql/1");
     }

@@ -52,9 +52,9 @@ pub struct SwitchoverArgs {
 impl SwitchoverArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let SwitchoverArgs { member: to, accept_differences, grace } = self;
-        to.as_deref().map(|name| find_member(&config.cluster, name)).transpose()?;
+        let to = to.map(|typed| find_member(&config.cluster, &typed)).transpose()?.map(|member| member.name.as_str());
         let peers = poll_members(config);
-        let (from, to) = match resolve_old_and_new_writer(config, to.as_deref(), accept_differences, &peers) {
+        let (from, to) = match resolve_old_and_new_writer(config, to, accept_differences, &peers) {
             Ok(writers) => writers,
             Err(reason) => return Ok(print_refusal(&reason)),
         };

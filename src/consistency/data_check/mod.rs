@@ -18,6 +18,7 @@ mod keyless_scan;
 mod pacing;
 mod reader;
 mod report;
+mod scope;
 mod session;
 mod table_name;
 
@@ -26,7 +27,7 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use anyhow::Result;
-use host::config::{ConfigError, MemberConfig};
+use host::config::MemberConfig;
 use protocol::types::consistency::{DataCheckSummary, Difference, DifferenceKind};
 
 use self::api::{ListedTable, Read, TableComparison};
@@ -35,6 +36,7 @@ use self::compare::compare_table;
 pub use self::reader::run_read;
 use self::report::CheckTotals;
 pub use self::report::{CheckReport, CheckResult, Checkpoint, MemberFailure, Progress, TableOutcome, TableReport};
+pub use self::scope::resolve_scope;
 use self::session::CheckSession;
 pub use self::table_name::TableName;
 
@@ -62,8 +64,7 @@ pub enum CheckTrigger {
     Operator,
     /// The scheduled check, which starts at this checkpoint, and fails as soon as any member cannot be read.
     Schedule(Checkpoint),
-    /// A recheck of tables that were altered or are known to differ. It leaves `last_data_check` unchanged, and accepts
-    /// tables that no longer exist.
+    /// A recheck of tables that were altered or are known to differ. It leaves `last_data_check` unchanged.
     Recheck,
 }
 
@@ -84,23 +85,12 @@ impl CheckOptions {
         let names: Vec<_> = self.databases.iter().cloned().chain(self.tables.iter().map(ToString::to_string)).collect();
         (!names.is_empty()).then(|| names.join(", "))
     }
-
-    /// Fails if a database or table matches nothing, so that a typing error cannot pass as a successful check.
-    fn ensure_scope_exists(&self, tables: &BTreeMap<TableName, ListedTable>) -> Result<(), ConfigError> {
-        let database = self.databases.iter().find(|database| !tables.keys().any(|name| name.database == **database));
-        let problem = match (database, self.tables.iter().find(|name| !tables.contains_key(name))) {
-            (Some(database), _) => format!("no member has a table in database {database}"),
-            (_, Some(table)) => format!("no member has a table {table}"),
-            (None, None) => return Ok(()),
-        };
-        Err(ConfigError::new(format!("{problem}; check the name. Views and system databases cannot be checked")))
-    }
 }
 
 /// Compares the members' rows, and stores the result on each member that took part.
 ///
 /// A member that cannot be read is left out, which makes the check incomplete. Fails if fewer than two members can be
-/// read at the start, or with a [`ConfigError`] if `options` names something that does not exist.
+/// read at the start. Names that an operator typed must come from [`resolve_scope`].
 pub fn run_data_check(
     config: &MemberConfig,
     options: &CheckOptions,
@@ -111,9 +101,6 @@ pub fn run_data_check(
     let (mut listed, known_differences) = list_tables(&session, options)?;
     let known_tables: BTreeSet<_> =
         known_differences.iter().filter_map(apply_result::table_with_differing_rows).collect();
-    if options.trigger != CheckTrigger::Recheck {
-        options.ensure_scope_exists(&listed)?;
-    }
 
     listed.retain(|name, _| Some(name) >= session.progress.checkpoint.table.as_ref());
     session.progress.total_tables = listed.len();

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use host::sql::quote_identifier;
+use host::sql::unsupported_tables::format_table_name;
 use serde::{Deserialize, Serialize};
 
 /// A table, written as `DB.TABLE`. A part that contains a dot or a backtick is quoted with backticks.
@@ -31,8 +32,7 @@ impl TableName {
 
 impl fmt::Display for TableName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let quote = |name: &str| if name.contains(['.', '`']) { quote_identifier(name) } else { name.to_owned() };
-        write!(f, "{}.{}", quote(&self.database), quote(&self.table))
+        f.write_str(&format_table_name(&self.database, &self.table))
     }
 }
 

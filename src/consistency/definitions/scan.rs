@@ -139,16 +139,9 @@ fn list_definition_files(data_dir: &Path) -> std::io::Result<HashMap<PathBuf, u6
     Ok(files)
 }
 
-/// Converts a name from MariaDB's file name encoding, in which `a-b` is `a@002db`.
 fn decode_file_name(sql: &mut Conn, name: Option<&std::ffi::OsStr>) -> Result<String> {
     let name = name.context("a definition file has no name")?.to_string_lossy();
-    if !name.contains('@') {
-        return Ok(name.into_owned());
-    }
-    let literal = quote_literal(name.trim_end_matches("@@@"));
-    let query = format!("SELECT CONVERT(CONVERT(BINARY {literal} USING filename) USING utf8mb4)");
-    let decoded: Option<Option<LossyUtf8Column>> = sql.query_first(query)?;
-    Ok(decoded.flatten().map_or_else(|| name.into_owned(), |column| column.0))
+    Ok(host::sql::unsupported_tables::decode_file_name(sql, &name)?)
 }
 
 /// Returns the object that a file defines and its version, or `None` if the file is gone.

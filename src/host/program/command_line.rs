@@ -13,6 +13,7 @@ use protocol::types::cluster_topology::{ClusterTopology, Member, join_names};
 use terminal::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
 
 use super::daemon::Daemon;
+use super::member_argument::resolve_member_name;
 use super::startup_failure_log;
 use super::unconfigured_job::UnconfiguredJob;
 use crate::config::ConfigError;
@@ -95,10 +96,10 @@ pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
 }
 
 /// Resolves a `MEMBER` argument. The error lists the members.
-pub fn find_member<'a>(cluster: &'a ClusterTopology, name: &str) -> Result<&'a Member, ConfigError> {
-    cluster.member(name).ok_or_else(|| {
+pub fn find_member<'a>(cluster: &'a ClusterTopology, typed: &str) -> Result<&'a Member, ConfigError> {
+    cluster.member(&resolve_member_name(cluster, typed)).ok_or_else(|| {
         let members = join_names(cluster.members.iter().map(|member| member.name.as_str()));
-        ConfigError::new(format!("{name} is not a member; members are {members}"))
+        ConfigError::new(format!("{} is not a member; members are {members}", typed.trim().escape_debug()))
     })
 }
 

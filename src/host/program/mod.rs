@@ -2,6 +2,7 @@
 
 pub mod command_line;
 pub mod daemon;
+pub mod member_argument;
 pub mod open_file_limit;
 pub mod operator_output;
 pub mod progress_meter;

@@ -1,15 +1,13 @@
 //! Finds tables that Galera replicates poorly or not at all. No table is opened, because that would block behind a DDL.
 
-use std::fs;
-use std::io::Read;
 use std::path::Path;
 
-use crate::sql;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
+use terminal::escape_control_characters;
 
-use super::LossyUtf8Column;
+use super::{LossyUtf8Column, quote_identifier, quote_literal, to_readable_error};
 use crate::mariadbd::datadir::DataDir;
 
 /// SQL query that lists InnoDB tables without a primary key or usable unique key, for which InnoDB creates
@@ -25,41 +23,42 @@ const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FO
 
 /// Finds the user tables that have no primary key or do not use InnoDB.
 pub fn find_unsupported_tables(connection: &mut Conn, data_dir: &Path) -> anyhow::Result<UnsupportedTables> {
-    let without_pk = TableCountWithExamples::from_names(
-        connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyUtf8Column(name)| name).map_err(sql::to_readable_error)?,
-    );
-    Ok(UnsupportedTables {
-        without_pk,
-        not_innodb: TableCountWithExamples::from_names(find_non_innodb_tables(data_dir)?),
-    })
+    let without_pk =
+        connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyUtf8Column(name)| name).map_err(to_readable_error)?;
+    let not_innodb = find_non_innodb_tables(data_dir)?;
+    let mut summarize = |files| summarize_table_files(connection, files).map_err(to_readable_error);
+    Ok(UnsupportedTables { without_pk: summarize(without_pk)?, not_innodb: summarize(not_innodb)? })
 }
 
 /// Lists the user tables that do not use InnoDB, as `schema/table` in the encoding of file names.
 pub fn find_non_innodb_tables(data_dir: &Path) -> std::io::Result<Vec<String>> {
-    let mut found = Vec::new();
-    let is_user_database = |name: &String| !["mysql", "sys", "performance_schema"].contains(&name.as_str());
-    for database in DataDir::new(data_dir).list_databases()?.into_iter().filter(is_user_database) {
-        for entry in fs::read_dir(data_dir.join(&database))? {
-            let path = entry?.path();
-            let table = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".frm"));
-            let table = table.filter(|name| !name.starts_with('#') && is_non_innodb_frm(&path));
-            found.extend(table.map(|name| format!("{database}/{name}")));
-        }
-    }
-    Ok(found)
+    DataDir::new(data_dir).find_non_innodb_tables()
 }
 
-/// Returns whether a `.frm` file defines a table with an engine other than InnoDB. The engine is in byte 3, or in byte
-/// 61 for a partitioned table (sql/table.cc). A view's `.frm` is text and returns `false`.
-fn is_non_innodb_frm(frm_path: &Path) -> bool {
-    const DB_TYPE_INNODB: u8 = 12;
-    const DB_TYPE_PARTITIONED: u8 = 20;
-    let mut head = [0; 62];
-    let read = fs::File::open(frm_path).and_then(|mut file| file.read_exact(&mut head));
-    match head {
-        [0xfe, 0x01, _, DB_TYPE_PARTITIONED, .., engine] | [0xfe, 0x01, _, engine, ..] => {
-            read.is_ok() && engine != DB_TYPE_INNODB
-        }
-        _ => false,
+/// Counts `files`, which are `schema/table` in the encoding of file names, and names the first as users write them.
+pub fn summarize_table_files(connection: &mut Conn, files: Vec<String>) -> mysql::Result<TableCountWithExamples> {
+    let mut tables = TableCountWithExamples::from_names(files);
+    for name in &mut tables.first_names {
+        let Some((database, table)) = name.split_once('/') else { continue };
+        let (database, table) = (decode_file_name(connection, database)?, decode_file_name(connection, table)?);
+        *name = escape_control_characters(&format_table_name(&database, &table));
     }
+    Ok(tables)
+}
+
+/// Formats a name as `DB.TABLE`. A part that contains a dot or a backtick is quoted with backticks.
+pub fn format_table_name(database: &str, table: &str) -> String {
+    let quote = |name: &str| if name.contains(['.', '`']) { quote_identifier(name) } else { name.to_owned() };
+    format!("{}.{}", quote(database), quote(table))
+}
+
+/// Converts a name from MariaDB's file name encoding, in which `a-b` is `a@002db`.
+pub fn decode_file_name(connection: &mut Conn, name: &str) -> mysql::Result<String> {
+    if !name.contains('@') {
+        return Ok(name.to_owned());
+    }
+    let literal = quote_literal(name.trim_end_matches("@@@"));
+    let query = format!("SELECT CONVERT(CONVERT(BINARY {literal} USING filename) USING utf8mb4)");
+    let decoded: Option<Option<LossyUtf8Column>> = connection.query_first(query)?;
+    Ok(decoded.flatten().map_or_else(|| name.to_owned(), |column| column.0))
 }

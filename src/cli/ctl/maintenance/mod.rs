@@ -16,6 +16,7 @@ use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::{self, examples, print_error};
+use host::program::member_argument::resolve_member_name;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::maintenance::MaintenanceScope;
 
@@ -110,14 +111,16 @@ struct MaintenanceStartArgs {
 impl MaintenanceArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let controller = MaintenanceController::new(config);
-        let scope = |member: Option<String>| member.map_or(MaintenanceScope::Cluster, MaintenanceScope::Member);
+        let resolve = |typed: String| resolve_member_name(&config.cluster, &typed);
+        let scope =
+            |member: Option<String>| member.map(resolve).map_or(MaintenanceScope::Cluster, MaintenanceScope::Member);
         match self.command.unwrap_or(MaintenanceSubcommand::Status(JsonArgs::default())) {
             MaintenanceSubcommand::Status(format) => Ok(controller.print_status(format.json)),
             MaintenanceSubcommand::Off(off) => {
                 controller.disable(scope(off.member), &owner_or_current_user(off.owner), off.force)
             }
             MaintenanceSubcommand::Start(start) => controller.grant_start_override(
-                &start.member.unwrap_or(config.instance.clone()),
+                &start.member.map_or(config.instance.clone(), resolve),
                 &owner_or_current_user(start.owner),
                 &start.reason,
             ),

@@ -10,6 +10,7 @@ use host::net::control_socket::send_request;
 use host::observe::observe_local_member;
 use host::print_line;
 use host::program::command_line::find_member;
+use host::program::member_argument::resolve_member_name;
 use protocol::coordinator::StartupProgressTracker;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
@@ -53,9 +54,10 @@ impl RepairArgs {
             print_wrapped(&request_until_done(config, &ControlRequest::CancelRepair)?);
             return Ok(ProgramExit::Done);
         };
-        find_member(&config.cluster, source)?;
+        let source = find_member(&config.cluster, source)?.name.as_str();
         let local = &config.instance;
-        if let Some(named) = self.confirm_data_loss.as_ref().filter(|named| *named != local) {
+        let confirmed = self.confirm_data_loss.as_ref().map(|typed| resolve_member_name(&config.cluster, typed));
+        if let Some(named) = confirmed.filter(|named| named != local) {
             return Ok(print_refusal(&format!("this command replaces the data of {local} on this VM, not of {named}")));
         }
         let (own, others) = (observe_local_member(config)?, AgentClient::poll_peers(config, false));

@@ -4,6 +4,7 @@ mod fingerprint;
 mod galera_files;
 mod quarantine;
 mod series;
+mod table_files;
 mod tablespaces;
 
 use std::fs;

@@ -35,6 +35,8 @@
         routing-api: {role: schema, databases: [routing-api], password: ((routing_api_database_password))}
         uaa: {role: schema, databases: [uaa], password: ((uaa_database_password))}
       tls:
+        # cf-deployment gives each component the server's CA.
+        required: true
         replication: ((galera_server_certificate))
         server: ((mysql_server_certificate))
   - name: galera-agent

@@ -454,7 +454,7 @@ RSpec.describe 'the fault matrix', type: :cluster do
       faults.expire_certificates
       checks.call
       expect(GuidePage.new('how-to/secure/rotate-certificates.md').blocks('Replace expired certificates').map(&:code))
-        .to eq(["bosh stop --skip-drain\n", "bosh start\n"])
+        .to eq(["bosh stop --no-converge --skip-drain GROUP/ID\n", "bosh start\n"])
       lab.stop(skip_drain: true)
       variables = File.join(lab.dir, 'variables.yml')
       File.write(

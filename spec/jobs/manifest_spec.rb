@@ -126,7 +126,9 @@ RSpec.describe 'templates/', type: :rendering do
       "cf_mysql_mysql_#{name}_password"
     end
     certificates = %w[galera_server_certificate mysql_server_certificate].map do |name|
-      { 'name' => name, 'type' => 'certificate', 'options' => { 'ca' => 'pxc_galera_ca', 'common_name' => name } }
+      usages = ['server_auth', *('client_auth' if name.start_with?('galera'))]
+      { 'name' => name, 'type' => 'certificate',
+        'options' => { 'ca' => 'pxc_galera_ca', 'common_name' => name, 'extended_key_usage' => usages } }
     end
     controllers = { 'api' => %w[cloud_controller_ng], 'cc-worker' => %w[cloud_controller_worker],
                     'scheduler' => %w[cloud_controller_clock cc_deployment_updater] }

@@ -57,7 +57,7 @@ RSpec.describe 'job mariadb', type: :rendering do
 
   it 'rejects a replication certificate without a common name, which would break a mariabackup SST' do
     tls = lambda do |subject|
-      pem = certificate(9, subject)
+      pem = certificate(Time.now.to_i + 3600, subject)
       { 'tls' => { 'replication' => { 'ca' => pem, 'certificate' => pem, 'private_key' => keys[pem].to_pem } } }
     end
     expect { render_job('mariadb', properties: tls['/O=x']) }

@@ -67,7 +67,7 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
       { 'name' => 'ca', 'type' => 'certificate',
         'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
       { 'name' => name, 'type' => 'certificate',
-        'options' => { 'ca' => 'ca', 'common_name' => name } }
+        'options' => { 'ca' => 'ca', 'common_name' => name, 'extended_key_usage' => %w[server_auth client_auth] } }
     ])
     variables.fill("((#{name}))")
   end

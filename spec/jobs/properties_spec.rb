@@ -30,7 +30,7 @@ RSpec.describe 'properties', type: :rendering do
   end
   values = {
     'gcache_size' => '1G', 'sst_threads' => 4, 'innodb_buffer_pool_size_percent' => 60, 'innodb_log_file_size' => '1G',
-    'series' => '11.8', 'network_profile' => 'fast', 'tls.mode' => 'used',
+    'series' => '11.8', 'network_profile' => 'fast', 'tls.mode' => 'used', 'tls.required' => true,
     'stall_timeout_overrides' => { 'join' => '1h' },
     'auto_recovery' => 'errand', 'seeded_databases' => ['shop'], 'provider_options' => { 'gcs.fc_limit' => 5 },
     'hooks.directory' => '/hooks', 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'x' } },
@@ -43,6 +43,7 @@ RSpec.describe 'properties', type: :rendering do
                 'max_connections' => 77, 'log_level' => 'info')
   # Properties that are only exposed through the link.
   link_only = {
+    'mariadb' => %w[allow_plaintext],
     'galera-agent' => %w[tls.server_name endpoint_username endpoint_password endpoint_tls.enabled endpoint_tls.ca
                          endpoint_tls.server_name]
   }

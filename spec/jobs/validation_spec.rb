@@ -14,7 +14,8 @@ RSpec.describe 'Property validation', type: :rendering do
   cert, other_cert, rotated_ca = Dir.mktmpdir do |dir|
     definitions = [{ 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
                    { 'name' => 'leaf', 'type' => 'certificate',
-                     'options' => { 'ca' => 'ca', 'common_name' => 'galera-agent' } }]
+                     'options' => { 'ca' => 'ca', 'common_name' => 'galera-agent',
+                                    'extended_key_usage' => %w[server_auth client_auth] } }]
     definitions << definitions.first.merge('name' => 'rotated')
     Lab::Variables.new("#{dir}/variables.yml", definitions).fill(%w[((leaf)) ((ca)) ((rotated.certificate))])
   end
@@ -119,6 +120,7 @@ RSpec.describe 'Property validation', type: :rendering do
       *%w[binlog_do_db binlog-ignore-db loose-binlog-ign].map do |name|
         [mysqld.(name => 'shop'), /#{name}: must not be set: Galera would not replicate/]
       end,
+      [mysqld.('plugin-load' => 'disks'), /must not be set: .* plugin_load_add/],
       [mysqld.('maximum-alter-algorithm' => 'INSTANT'), /must not be set: DDL that it refuses/],
       [mysqld.('wsrep_forced_binlog_format' => 'STATEMENT'), /must not be set: Galera must replicate rows/],
       *%w[wsrep_auto_increment_control auto-increment-increment auto_increment_offset].map do |name|

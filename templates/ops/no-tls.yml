@@ -1,6 +1,9 @@
 ---
 # Disables TLS on all connections. Anyone who can reach port 4567 can then join the cluster and receive all data. For a
 # running cluster, follow src/guide/how-to/secure/enable-tls.md.
+- type: replace
+  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/allow_plaintext?
+  value: true
 - type: remove
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/tls
 - type: remove

@@ -43,6 +43,11 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
     rows(0, 'SET wsrep_sync_wait = 1; SELECT 1')
   end
 
+  def start_replication(ca: @old.ca)
+    File.write(lab.vm(1).path('/var/vcap/store/migration/ca.pem'), ca)
+    run_section('Step 6')
+  end
+
   def checksums_match? = run_section('Step 9').uniq.size == 1
   def replication_status = run_block(@guide.blocks('Step 6').last)
 
@@ -104,6 +109,12 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
                                       *("JSON column\tapp\tdocuments" if from_mysql))
           end
 
+          it 'detects a FLOAT value that the dump has rounded' do
+            export_and_import
+            expect(checksums_match?).to be(false)
+            @old.sql('ALTER TABLE app.orders MODIFY weight DOUBLE')
+          end
+
           it 'copies data, stored programs, passwords and grants' do
             export_and_import
             expect(sql_as('app', 'secret', 'SELECT app.twice(total) FROM app.paid_count').to_s).to eq("2\n")
@@ -115,9 +126,20 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
               .to eq(%w[count_order tick])
           end
 
+          it 'does not replicate from a server that another CA signed' do
+            Dir.mktmpdir do |dir|
+              Lab::ServerCertificate.create(dir, "IP:#{OldMember::ADDRESS}")
+              start_replication(ca: File.read("#{dir}/ca.pem"))
+            end
+            wait('the handshake to fail') { replication_status.match?(/Last_IO_Error: .*(SSL|TLS)/) }
+          ensure
+            run_block(guide.blocks('Step 8').last)
+            @old.sql('SET sql_log_bin = 0; DROP USER migration')
+          end
+
           if from_mysql && series == '10.11'
             it 'cannot replicate' do
-              run_section('Step 6')
+              start_replication
               write_to_old_cluster
               wait('replication to fail') do
                 replication_status.include?("Character set '#255' is not a compiled character set")
@@ -126,7 +148,7 @@ RSpec.describe 'the migration guides', :migration, order: :defined, type: :clust
             end
           else
             it 'replicates to every member until writes stop' do
-              run_section('Step 6')
+              start_replication
               write_to_old_cluster
               wait('replication to catch up') do
                 replication_status.match?(/IO_Running: Yes.*SQL_Running: Yes.*Behind_Master: 0$/m)

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../../ci/lab.d/server_certificate'
 require_relative '../../../ci/lab.d/source_servers'
 require_relative 'cluster_helpers'
 
@@ -67,6 +68,7 @@ class OldMember
     File.symlink(@prefix, vm.vcap('packages', package))
     FileUtils.mkdir_p(vm.vcap('jobs', job, 'config'))
     File.write(vm.vcap('jobs', job, 'config/mylogin.cnf'), "[client]\nuser=root\nsocket=#{SOCKET}\n")
+    Lab::ServerCertificate.create(vm.vcap('data'), "IP:#{ADDRESS}")
     common = %W[--no-defaults --user=root --basedir=#{@prefix} --datadir=/tmp/data]
     initialize_data =
       if @mysql_version
@@ -78,12 +80,13 @@ class OldMember
     raise "cannot initialize #{vm.name}: #{installed}" unless installed.ok?
 
     vm.exec('sh', '-c', '"$@" >/var/vcap/sys/log/server.log 2>&1 &', 'sh', "#{@prefix}/bin/mysqld", *common, *options,
-            "--socket=#{SOCKET}",
+            "--socket=#{SOCKET}", '--ssl-cert=/var/vcap/data/tls.pem', '--ssl-key=/var/vcap/data/tls.key',
             *%w[--server-id=1 --log-bin=mysql-bin --binlog-format=ROW --skip-name-resolve --event-scheduler=ON
                 --performance-schema=OFF])
     Lab.wait("#{vm.name} to accept connections", 60, pause: 0.5) { client('SELECT 1').ok? }
   end
 
+  def ca = File.read(vm.vcap('data/ca.pem'))
   def sql(statements) = client(statements).tap { |result| raise "#{vm.name}: #{result}" unless result.ok? }.out
 
   def client(statements, user: 'root')

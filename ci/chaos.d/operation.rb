@@ -142,7 +142,7 @@ module Chaos
 
     def invalid_option
       deploy_mistake('mariadb.additional_my_cnf', { 'mysqld' => { 'innodb_lock_wait_timout' => 5 } },
-                     /no such option.*innodb_lock_wait_timout/)
+                     /innodb_lock_wait_timout: .* no such option/)
     end
 
     # --- steps

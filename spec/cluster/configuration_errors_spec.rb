@@ -92,10 +92,8 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
   it 'refuses an unknown option or an invalid value in pre-start, and names its property but not its value' do
     starts = log(0).scan('mariadbd.started').size
     {
-      { 'additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timout' => 'hunter2' } } } =>
-        'no such option.* additional_my_cnf.mysqld.innodb_lock_wait_timout,',
-      { 'additional_my_cnf' => { 'mariadb' => { 'innodb_flush_method' => 'hunter2' } } } =>
-        'value is invalid.* additional_my_cnf.mariadb.innodb_flush_method,',
+      { 'additional_my_cnf' => { 'mariadb' => { 'lc_time_names' => 'hunter2' } } } =>
+        'value is invalid.* additional_my_cnf.mariadb.lc_time_names,',
       { 'character_set_server' => 'utf9', 'collation_server' => 'utf9_bin' } =>
         'value is invalid.* property character_set_server,',
       { 'provider_options' => { 'gcs.fc_limt' => 5 } } => 'no such option.* provider_options.gcs.fc_limt,'
@@ -107,9 +105,26 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     expect(lab.exec(0, 'grep', '-rl', 'hunter2', '/var/vcap/sys/log/').out).to eq('')
   end
 
+  it 'applies additional_my_cnf as typed, or fails the deploy while every member serves' do
+    deploy_options = ->(yaml) { deploy('mariadb.additional_my_cnf.mysqld' => YAML.safe_load(yaml)) }
+    pid = lab.mariadbd(0)
+    expect { deploy_options.call('{wait_timeout: 10m}') }
+      .to raise_error(Lab::Error, /cannot render.*wait_timeout: expected a whole number of seconds.*"10m"/m)
+    expect(lab.mariadbd(0)).to eq(pid)
+
+    expect { deploy_options.call('{innodb_io_capacity: 4000, innodb_io_capacity_max: 2000}') }
+      .to raise_error(Lab::Error, /post-start.*innodb_io_capacity is 4000, but MariaDB uses 2000/m)
+    expect(lab.members).to all(satisfy { |member| synced?(member) })
+
+    deploy_options.call('{query_cache_type: OFF, userstat: yes, tmp_table_size: 64MB, long_query_time: 0.5, ' \
+                        'default_time_zone: "+01:00", innodb_open_files: 0, query_cache_limit: 2M, sql_mode: ansi}')
+    expect(rows(1, 'SELECT @@query_cache_type, @@userstat, @@tmp_table_size, @@long_query_time, @@time_zone'))
+      .to eq([%w[OFF 1 67108864 0.500000 +01:00]])
+  end
+
   it 'refuses lower_case_table_names in pre-start if that would hide a table' do
     rows(0, 'CREATE DATABASE cased; CREATE TABLE cased.Orders (id INT PRIMARY KEY)')
-    expect { deploy('mariadb.additional_my_cnf' => { 'server' => { 'loose-lower-case-table-n' => 1 } }) }
+    expect { deploy('mariadb.additional_my_cnf' => { 'server' => { 'loose-lower-case-table-names' => 1 } }) }
       .to raise_error(Lab::Error, /pre-start scripts failed.*would hide table cased.Orders/m)
     expect(value(1, 'SELECT COUNT(*) FROM cased.Orders')).to eq('0')
   end

@@ -31,7 +31,7 @@ module Rendering
 
   def mariadb_link(count = 3, properties = {})
     shared = { 'cluster_name' => 'galera', 'port' => 3306, 'agent_timeout' => '3s', 'stall_timeout' => '10m',
-               'stall_timeout_overrides' => {} }
+               'stall_timeout_overrides' => {}, 'allow_plaintext' => true }
     { 'instances' => members(count), 'properties' => shared.merge(properties) }
   end
 
@@ -71,6 +71,8 @@ module Rendering
     links = links.merge('arbitrator' => arbitrator_link) if needs_arbitrator
     used = links.slice(*job(name).consumes)
     spec ||= name == 'proxy' && used['proxy'] ? instance_spec_from(used['proxy'], index) : instance_spec(index)
+    # Most examples are not about TLS.
+    properties = { 'allow_plaintext' => true, **properties } if name == 'mariadb'
     job(name).render(file, properties: properties, links: used, spec: spec)
   end
 
@@ -79,7 +81,7 @@ module Rendering
 
   # Like `render_job`, but without validation, so that placeholders can stand in for certificates and other values.
   def render_unvalidated(name, **options)
-    (job(name).destinations - ["validation/#{name}"]).to_h { |file| [file, render(name, file, **options)] }
+    job(name).destinations.grep_v(%r{\Avalidation/}).to_h { |file| [file, render(name, file, **options)] }
   end
 
   def deep_merge(one, other) = one.merge(other) { |_, a, b| a.is_a?(Hash) && b.is_a?(Hash) ? deep_merge(a, b) : b }

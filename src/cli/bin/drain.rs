@@ -12,6 +12,7 @@ use host::program::unconfigured_job::UnconfiguredJob;
 use host::program::{command_line, startup_failure_log};
 use protocol::exit_codes::ProgramExit;
 use supervisor::bosh_hooks::{drain, unconfigured};
+use supervisor::deploy_checks::versioned_tables_check;
 
 /// BOSH drain hook: checks that the cluster can do without this member, asks galera-start to stop mariadbd gracefully,
 /// and waits until it has exited.
@@ -47,7 +48,7 @@ pub fn main() -> ExitCode {
     };
     let result = match config::load(&arguments.config) {
         Ok(config) => {
-            drop_root(&config).inspect_err(log_failure).and_then(|()| drain::run_drain(&config, &arguments.hook_args))
+            drop_root(&config).inspect_err(log_failure).and_then(|()| check_and_drain(&config, &arguments.hook_args))
         }
         Err(error) => UnconfiguredJob::enter(&arguments.config, arguments.log.as_deref(), error)
             .and_then(|job| unconfigured::ensure_may_leave(&job))
@@ -58,6 +59,14 @@ pub fn main() -> ExitCode {
         println!("0");
     }
     command_line::print_error_and_get_exit_code("galera-drain", result)
+}
+
+fn check_and_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramExit> {
+    let Some(refusal) = versioned_tables_check::find_drain_refusal(config, hook_args)? else {
+        return drain::run_drain(config, hook_args);
+    };
+    log::write_drain_log(&config.paths.log_dir, &config.instance, format!("refused: {refusal}"));
+    Ok(ProgramExit::Refused)
 }
 
 fn drop_root(config: &MemberConfig) -> Result<()> {

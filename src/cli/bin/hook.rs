@@ -20,8 +20,10 @@ use supervisor::bosh_hooks::{leave_refusal, post_deploy, post_start, post_stop, 
 use supervisor::deploy_checks::cluster_name_check::check_cluster_name;
 use supervisor::deploy_checks::existing_data_check::ensure_no_predecessor_data;
 use supervisor::deploy_checks::group_name_check::ensure_group_not_renamed;
-use supervisor::deploy_checks::option_check::{self, ensure_my_cnf_valid_for_11_8};
+use supervisor::deploy_checks::option_check;
+use supervisor::deploy_checks::option_values::ensure_options_in_effect;
 use supervisor::deploy_checks::release_check::{OLDEST_COMPATIBLE_RELEASE, ensure_peers_compatible};
+use supervisor::deploy_checks::versioned_tables_check::ensure_upgrade_damages_no_table;
 use supervisor::writer_fence;
 
 /// Runs a BOSH lifecycle hook of the mariadb job.
@@ -84,11 +86,11 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         BoshHook::PreStart => {
             StateStore::in_dir(&config.paths.state_dir).ensure_formats_known()?;
             upgrade::ensure_no_downgrade(&config)?;
-            ensure_my_cnf_valid_for_11_8(&config)?;
             option_check::ensure_options_accepted(&config)?;
             ensure_group_not_renamed(&config)?;
             let peers = AgentClient::poll_peers(&config, false);
             ensure_peers_compatible(OLDEST_COMPATIBLE_RELEASE, &peers)?;
+            ensure_upgrade_damages_no_table(&config, &peers)?;
             if let Err(refusal) = check_cluster_name(&config.cluster.name, &peers) {
                 bail!("{refusal}");
             }
@@ -100,7 +102,10 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             supervisor::daemon::write_bosh_start_marker(&config.paths.run_dir)?;
             Ok(ProgramExit::Done)
         }
-        BoshHook::PostStart => post_start::run_post_start(&config),
+        BoshHook::PostStart => {
+            let exit = post_start::run_post_start(&config)?;
+            ensure_options_in_effect(&config).map(|()| exit)
+        }
         BoshHook::PostDeploy => post_deploy::run_post_deploy(&config),
         BoshHook::PreStop => run_pre_stop(&config),
         BoshHook::PostStop => post_stop::run_post_stop(&config),

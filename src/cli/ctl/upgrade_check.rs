@@ -3,8 +3,7 @@
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::{MariaDbConfig, MemberConfig};
-use host::sql::{self, LossyUtf8Column};
-use host::{log, print_line};
+use host::{log, print_line, sql};
 use mysql::prelude::Queryable;
 use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
@@ -14,16 +13,14 @@ use supervisor::deploy_checks::option_check::read_my_cnf;
 use supervisor::deploy_checks::upgrade_check::{
     UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade,
 };
+use supervisor::deploy_checks::versioned_tables_check::find_versioned_tables;
 use terminal::{wrap_after_prefix, wrap_indented};
-
-const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
-    WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
 
 /// Checks all members' observations and the local server, and prints the result. Returns `Refused` if there are
 /// blockers.
 pub fn run_upgrade_check(config: &MemberConfig, json: bool) -> Result<ProgramExit> {
     let peers = AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
-    let server = query_server_facts(&config.mariadb)
+    let server = query_server_facts(&config.mariadb, find_versioned_tables(&config.mariadb)?)
         .map_err(|e| log::warn("server.query_failed", &[("reason", &sql::to_readable_error(e))]))
         .ok();
     let blockers = find_upgrade_blockers(&peers, &read_my_cnf(config)?, server.as_ref());
@@ -37,7 +34,10 @@ pub fn run_upgrade_check(config: &MemberConfig, json: bool) -> Result<ProgramExi
     Ok(if blockers.is_empty() { ProgramExit::Done } else { ProgramExit::Refused })
 }
 
-fn query_server_facts(server: &MariaDbConfig) -> mysql::Result<UpgradeServerInfo> {
+fn query_server_facts(
+    server: &MariaDbConfig,
+    system_versioned_tables: TableCountWithExamples,
+) -> mysql::Result<UpgradeServerInfo> {
     let mut connection = sql::connect(&server.socket, &server.admin_user)?;
     Ok(UpgradeServerInfo {
         innodb_fast_shutdown: connection.query_first("SELECT @@innodb_fast_shutdown")?.unwrap_or_default(),
@@ -45,9 +45,7 @@ fn query_server_facts(server: &MariaDbConfig) -> mysql::Result<UpgradeServerInfo
             &mut connection,
             "SELECT CONCAT(User, '@', Host), plugin FROM mysql.user",
         )?,
-        system_versioned_tables: TableCountWithExamples::from_names(
-            connection.query_map(VERSIONED_TABLES_QUERY, |LossyUtf8Column(name)| name)?,
-        ),
+        system_versioned_tables,
     })
 }
 

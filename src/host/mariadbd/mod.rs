@@ -8,6 +8,7 @@ pub mod sizing;
 pub mod sst_stream;
 pub mod start_marks;
 pub mod upgrade;
+pub mod variables;
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};

@@ -8,7 +8,6 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use galera::release_series::ReleaseSeries;
 use galera::server_errors::error_messages;
 use host::config::MemberConfig;
 use host::mariadbd::start_marks::SUPERVISED_ARGUMENT;
@@ -17,8 +16,6 @@ use host::processes::child_command::mariadb_command;
 
 use super::existing_data_check::ensure_names_are_lower_case;
 use super::rejected_options::{find_provider_options, find_rejected_provider_option, find_rejected_server_option};
-use super::removed_options::{RemovedOptionEffect, find_removed_options};
-use super::upgrade_check::UpgradeBlocker;
 
 const DRY_RUN_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The file in the scratch directory that receives the stdout of a dry run.
@@ -89,19 +86,4 @@ fn dry_run(
 pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
     let path = &config.mariadb.defaults_file;
     fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))
-}
-
-/// Fails if `my.cnf` has an option that MariaDB 11.8 rejects. The server opens the data before it rejects the option,
-/// and a rollback is impossible after that.
-pub fn ensure_my_cnf_valid_for_11_8(config: &MemberConfig) -> Result<()> {
-    if config.mariadb.series < Some(ReleaseSeries::V11_8) {
-        return Ok(());
-    }
-    if let Some((option, effect)) = find_removed_options(&read_my_cnf(config)?)
-        .into_iter()
-        .find(|(_, effect)| *effect == RemovedOptionEffect::FailsStartup)
-    {
-        bail!(UpgradeBlocker::RemovedOption(option, effect));
-    }
-    Ok(())
 }

@@ -35,18 +35,18 @@ impl fmt::Display for RejectedOption {
 }
 
 /// One line of a `my.cnf` section that the server reads.
-struct ServerOption<'a> {
-    section: &'a str,
+pub(super) struct ServerOption<'a> {
+    pub section: &'a str,
     /// Whether the option comes from `additional_my_cnf`. The job writes all its own server options in one section,
     /// which comes before the additional ones.
-    is_additional: bool,
-    name: &'a str,
+    pub is_additional: bool,
+    pub name: &'a str,
     /// The value without its enclosing quotes. Escape sequences are kept.
-    value: &'a str,
+    pub value: &'a str,
 }
 
 impl ServerOption<'_> {
-    fn property(&self) -> Option<String> {
+    pub fn property(&self) -> Option<String> {
         if self.is_additional {
             return Some(format!("additional_my_cnf.{}.{}", self.section, self.name));
         }
@@ -54,12 +54,12 @@ impl ServerOption<'_> {
     }
 }
 
-fn parse_server_options(my_cnf: &str) -> Vec<ServerOption<'_>> {
+pub(super) fn parse_server_options(my_cnf: &str) -> Vec<ServerOption<'_>> {
     let (mut options, mut current_section, mut section_count) = (Vec::new(), None, 0);
     for line in my_cnf.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(header) = line.strip_prefix('[').map(|header| header.trim_end_matches(']')) {
             let unversioned = header.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.' || c == '-');
-            current_section = SERVER_SECTIONS.contains(&unversioned).then_some(header);
+            current_section = SERVER_SECTIONS.iter().any(|it| it.eq_ignore_ascii_case(unversioned)).then_some(header);
             section_count += usize::from(current_section.is_some());
         } else if let Some(section) = current_section {
             let (name, value) = line.split_once('=').map_or((line, ""), |(name, value)| (name.trim(), value.trim()));

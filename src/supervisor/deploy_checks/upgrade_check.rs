@@ -82,8 +82,8 @@ impl fmt::Display for UpgradeBlocker {
             }
             UpgradeBlocker::SystemVersionedTables(tables) => write!(
                 f,
-                "These tables have system versioning: {tables}. 11.8 hides their rows until each member has rebuilt \
-                 them. Stop their clients until the deploy has finished; these tables then do not block the upgrade"
+                "These tables have system versioning: {tables}. 11.8 would hide their rows and accept duplicate keys. \
+                 Drop the versioning first: see `galera-ctl runbook upgrade-to-11.8`"
             ),
             // Database users choose these names, so escape them to keep control characters off the terminal.
             UpgradeBlocker::UnsupportedAuthPlugin(account, plugin) => write!(

@@ -1,0 +1,69 @@
+//! Compares the options in `additional_my_cnf` with the values that the running server uses, in `post-start`.
+//!
+//! Rendering has checked each value alone. Only a server shows what it adjusts to another option or to the VM. The
+//! deploy then fails at its first member, which keeps serving.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Result, ensure};
+use galera::release_series::ReleaseSeries;
+use host::config::MemberConfig;
+use host::mariadbd::variables::{ServerVariable, query_variables};
+use host::{print_line, sql};
+
+use super::option_check::read_my_cnf;
+use super::rejected_options::{ServerOption, parse_server_options};
+
+/// Fails if the local server has changed a value. Passes if no server answers, as when it waits for other members.
+pub fn ensure_options_in_effect(config: &MemberConfig) -> Result<()> {
+    let (server, my_cnf) = (&config.mariadb, read_my_cnf(config)?);
+    let options = find_additional_options(&my_cnf, server.series);
+    if options.is_empty() {
+        return Ok(());
+    }
+    match sql::connect(&server.socket, &server.admin_user).and_then(|mut it| query_variables(&mut it)) {
+        Ok(variables) => {
+            let changes: Vec<String> = options.iter().filter_map(|it| describe_change(it, &variables)).collect();
+            let changes = changes.join("; ");
+            ensure!(changes.is_empty(), "{changes}. This member is serving. Correct the manifest, and deploy again");
+        }
+        Err(error) => print_line!("additional_my_cnf was not compared: {}", sql::to_readable_error(error)),
+    }
+    Ok(())
+}
+
+/// Returns the options from `additional_my_cnf` that a server of `series` reads.
+fn find_additional_options(my_cnf: &str, series: Option<ReleaseSeries>) -> Vec<ServerOption<'_>> {
+    let is_read = |section: &str| {
+        !section.ends_with(|c: char| c.is_ascii_digit())
+            || series.is_some_and(|it| section.ends_with(&format!("-{it}")))
+    };
+    parse_server_options(my_cnf).into_iter().filter(|option| option.is_additional && is_read(option.section)).collect()
+}
+
+fn describe_change(option: &ServerOption, variables: &BTreeMap<String, ServerVariable>) -> Option<String> {
+    let name = option.name.to_ascii_lowercase().replace('-', "_");
+    let variable = variables.get(name.trim_start_matches("loose_")).filter(|variable| !variable.is_set_at_runtime)?;
+    let (property, typed) = (option.property()?, option.value);
+    match variable.value_type.parse_value(typed) {
+        Ok(parsed) if variable.has_value(&parsed) => None,
+        Ok(_) => Some(format!(
+            "{property} is {typed}, but MariaDB uses {}, because of another option or a limit of the VM",
+            variable.value
+        )),
+        Err(invalid) => Some(format!("{property}: {invalid}, found {typed:?}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_additional_options_of_the_running_series_are_compared() {
+        let my_cnf =
+            "[mysqld]\nown = 1\n[MariaDB]\na = 1\n[mariadb-10.11]\nb = 1\n[mysqld-11.8]\nc = 1\n[sst]\nd = 1\n";
+        let names = |series| Vec::from_iter(find_additional_options(my_cnf, Some(series)).iter().map(|it| it.name));
+        assert_eq!((names(ReleaseSeries::V10_11), names(ReleaseSeries::V11_8)), (vec!["a", "b"], vec!["a", "c"]));
+    }
+}

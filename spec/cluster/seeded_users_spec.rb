@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'support/cluster_helpers'
+require_relative '../jobs/support/rendering'
 
 # Users that the manifest creates, changes and removes, and the logs of their activity.
 RSpec.describe 'seeded users', type: :cluster do
@@ -25,9 +26,20 @@ RSpec.describe 'seeded users', type: :cluster do
     expect(collations).to eq(%w[utf8mb4_unicode_ci utf8mb4_bin latin1_swedish_ci])
   end
 
+  it 'can have exactly the collations that the server has' do
+    known = rows(0, 'SELECT FULL_COLLATION_NAME FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY').flatten
+    sets, suffixes = (known - ['binary']).map { |name| name.split('_', 2) }.transpose.map(&:uniq)
+    names = ['binary', *sets.product(suffixes).map { |parts| parts.join('_') }]
+    given = { 'series' => lab.series.name,
+              'seeded_databases' => names.map { |name| { 'name' => 'a', 'collation' => name } } }
+    expect { Object.new.extend(Rendering).render('mariadb', 'validation/mariadb', properties: given) }
+      .to raise_error do |error|
+        expect(names - error.message.scan(/no collation (\w+)/).flatten).to match_array(known)
+      end
+  end
+
   it 'have exactly the privileges of their role' do
-    expect(sql_as('metrics', 'the first secret',
-                  'SELECT COUNT(*) > 0 FROM mysql.global_priv; SHOW PROCESSLIST').status).to eq(0)
+    expect(sql_as('metrics', 'the first secret', 'SHOW TABLES FROM a').status).to eq(0)
     expect(sql_as('metrics', 'the first secret', 'SHOW BINLOG EVENTS').err).to include('ERROR 1227')
     expect(sql_as('metrics', 'the first secret', 'CREATE DATABASE mine').err).to include('ERROR 1044')
     expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'"))
@@ -48,8 +60,7 @@ RSpec.describe 'seeded users', type: :cluster do
     expect(sql_as('former', 'x', 'SELECT 1').err).to include('ERROR 1045')
     expect(value(0, "SELECT JSON_VALUE(Priv, '$.max_user_connections') FROM mysql.global_priv WHERE User = 'metrics'"))
       .to eq('5')
-    # A user that is merely dropped from the manifest stays unchanged.
-    expect(sql_as('login', 'x', 'SELECT 1').status).to eq(0)
+    expect(sql_as('login', 'x', 'SELECT 1').err).to include('ERROR 4151')
     expect(log(0)).to match(/seeded=".*removed user former@%/)
     lab.sql(0, 'CREATE DATABASE by_the_administrator')
     audit = lab.exec(0, 'cat', '/var/vcap/sys/log/mariadb/server_audit.log').out

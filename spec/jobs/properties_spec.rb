@@ -195,6 +195,13 @@ RSpec.describe 'properties', type: :rendering do
                   'may_create' => [] }])
     end
 
+    it 'have a host in the form that MariaDB matches' do
+      hosts = { '10.0.16.0/20' => '10.0.16.0/255.255.240.0', '10.0.0.0/255.0.0.0' => '10.0.0.0/255.0.0.0',
+                '0.0.0.0/0' => '%', 'LocalHost' => 'localhost', '10.0.%' => '10.0.%' }
+      expect(hosts.keys.map { |host| seed({ 'role' => 'admin', 'password' => 'x', 'host' => host }).first['host'] })
+        .to eq(hosts.values)
+    end
+
     it 'can have a connection limit, and can be removed' do
       expect(seed({ 'role' => 'reader', 'password' => 'x', 'max_connections' => 3 }).first)
         .to include('role' => 'reader', 'max_connections' => 3)

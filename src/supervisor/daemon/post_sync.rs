@@ -9,7 +9,7 @@ use host::config::MemberConfig;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::{self, upgrade};
 use host::sql;
-use host::sql::seed;
+use host::sql::seed::{self, refusal};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::AppliedBeforeViewCheckpoint;
 use protocol::supervisor::event::{PrimaryOriginFindings, ServerEvent};
@@ -68,7 +68,24 @@ pub(super) fn upgrade_system_tables(server: &ServerHandle) -> ServerEvent {
 }
 
 pub(super) fn seed_databases(server: &ServerHandle) -> ServerEvent {
-    ServerEvent::PostSyncFinished(PostSyncResult::Seeded(apply_seed_file(&server.config).map_err(error_text)))
+    ServerEvent::PostSyncFinished(PostSyncResult::Seeded(seed_until_outcome_is_clear(&server.config)))
+}
+
+/// Repeats seeding after an error that may be permanent. A race with another member does not repeat its error.
+fn seed_until_outcome_is_clear(config: &MemberConfig) -> Result<Vec<String>, String> {
+    const MAX_ATTEMPTS: usize = 5;
+    let mut last_reason = String::new();
+    for _ in 0..MAX_ATTEMPTS {
+        let reason = match apply_seed_file(config) {
+            Err(error) if refusal::may_be_permanent(&error) => error_text(error),
+            result => return result.map_err(error_text),
+        };
+        if reason == last_reason {
+            return Err(format!("{}{reason}", refusal::PERMANENT_FAILURE_PREFIX));
+        }
+        last_reason = reason;
+    }
+    Err(last_reason)
 }
 
 /// Creates the configured databases and users, and returns the changes.

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use host::sql::seed::refusal::PERMANENT_FAILURE_PREFIX;
 use protocol::format::format_names;
 use protocol::rules::full_disks::find_full_disks_that_delay_start;
 use protocol::rules::leave::is_primary_with_complete_data;
@@ -43,6 +44,8 @@ pub enum NotReadyReason {
     NoSupervisor,
     /// The join rule refused the member, and an operator must decide. Holds the refusal message.
     JoinRefused(String),
+    /// Seeding has failed, and a retry cannot fix that. Holds the error.
+    SeedingFailed(String),
     /// `mariadbd` keeps crashing. Holds the number of consecutive crashes and a description of the last exit.
     CrashLoop(u32, Option<String>),
     /// The listed peers still serve at the addresses that they had before this deploy.
@@ -70,6 +73,7 @@ impl fmt::Display for NotReadyReason {
                 f.write_str("galera-start is not running; see galera-start.log and mariadb.err.log for the cause")
             }
             NotReadyReason::JoinRefused(reason) | NotReadyReason::SupervisorActivity(reason) => f.write_str(reason),
+            NotReadyReason::SeedingFailed(reason) => write!(f, "{reason}. The member serves clients meanwhile"),
             NotReadyReason::CrashLoop(times, last_exit) => {
                 write!(f, "mariadbd crashed {times} times in a row")?;
                 last_exit.as_ref().map_or(Ok(()), |last_exit| write!(f, "; last: {last_exit}"))
@@ -139,6 +143,11 @@ pub fn check_post_start(
     };
     if let Some(refused) = &supervisor.join_refusal {
         return PostStartDecision::Fail(NotReadyReason::JoinRefused(refused.clone()));
+    }
+    if let Some(reason) = &supervisor.pending_post_sync
+        && reason.starts_with(PERMANENT_FAILURE_PREFIX)
+    {
+        return PostStartDecision::Fail(NotReadyReason::SeedingFailed(reason.clone()));
     }
     if own.monitoring.crashes.is_crash_loop() {
         return PostStartDecision::Fail(NotReadyReason::CrashLoop(
@@ -261,6 +270,11 @@ mod tests {
                 s.pending_post_sync = Some("seed user x".into());
             }
         });
+        let unseedable = post_sync_pending.clone().with(|o| {
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
+                s.pending_post_sync = Some(format!("{PERMANENT_FAILURE_PREFIX}could not create database x"));
+            }
+        });
         let joining = |state| primary_member(0, 9, &[0, 1, 2]).with_wsrep_state(Primary, state);
         let serving_peer = || reachable(primary_member(1, 9, &[0, 1, 2]));
         let unusable = PeerStatus { poll_result: PollResult::InvalidResponse("401".into()), ..unreachable_peer(1) };
@@ -268,6 +282,7 @@ mod tests {
             (primary_member(0, 9, &[0]), vec![unreachable_peer(1), unreachable_peer(2)], 0, "Ready", "Synced"),
             (post_sync_pending.clone(), vec![serving_peer()], 9, "Wait", "its users are not seeded yet"),
             (post_sync_pending, vec![serving_peer()], 600, "Fail", "its users cannot be seeded"),
+            (unseedable, vec![serving_peer()], 0, "Fail(SeedingFailed", "a retry cannot fix the error"),
             (joining(Joining), vec![serving_peer()], 0, "Wait", "joining"),
             (joining(Joined), vec![serving_peer()], 599, "Wait", "catching up"),
             (joining(Joining), vec![serving_peer()], 600, "Fail", "a stalled state transfer"),

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 printf '[client]\nhost=sql.mariadb-galera.internal\nuser=metrics\npassword=secret\nssl-ca=ca.pem\n' >client.cnf
-mariadb-dump --defaults-file=client.cnf --single-transaction --databases reports django >dump.sql
+mariadb-dump --defaults-file=client.cnf --user=dump --single-transaction --databases reports django >dump.sql
 grep -q 'VIEW .answer' dump.sql
 
 prometheus-mysqld-exporter --config.my-cnf=client.cnf --web.listen-address=127.0.0.1:9104 &

@@ -90,8 +90,8 @@ RSpec.describe 'the guards of the cluster', :aggregate_failures, type: :cluster 
     grants = [{ role: 'admin' }, { role: 'schema', databases: ['shop'], may_create: %w[views routines triggers] },
               { role: 'schema', databases: ['shop'] }, { role: 'dml', databases: ['shop'] },
               { role: 'minimal' }].map do |role|
-      lab.exec(member, 'tee', file,
-               stdin: JSON.dump(seed.merge('users' => [{ name: 'lowered', host: '%', password: 'secret', **role }])))
+      users = [*seed['users'], { name: 'lowered', host: '%', password: 'secret', **role }]
+      lab.exec(member, 'tee', file, stdin: JSON.dump(seed.merge('users' => users)))
       lab.restart(member)
       rows(member, 'SHOW GRANTS FOR lowered').flatten.map do |line|
         line.scan(/ALL|USAGE|INSERT|DROP|EVENT|ROUTINE|TRIGGER|GRANT OPTION/)

@@ -151,6 +151,7 @@ RSpec.describe 'the accounts of the manifest', :aggregate_failures, type: :clust
       { 'mariadb.seeded_databases' => ['ib_logfile1'] } => /could not create database ib_logfile1.*Incorrect database/ }
       .each do |change, cause|
       expect { deploy_first({}, change) }.to raise_error(Lab::Error, /cannot be applied: .*#{cause}/)
+      wait_warning('DeployIncomplete', cause)
     end
     session = connect('dana', 'x', 'mysql/2')
     deploy_first({}, 'mariadb.removed_users' => ["'dana'@'%'", 'erin'])

@@ -13,6 +13,7 @@
 //! | `maintenance` | Maintenance mode records |
 //! | `stall` | Taking the member out of the cluster while it blocks the others |
 //! | `scheduled_events` | Enabling the scheduled events on the writer |
+//! | `retired_sessions` | Ending the sessions of accounts that the manifest no longer has |
 //! | [`metrics`] | The definitions and the text format of the Prometheus metrics |
 
 mod causal_read;
@@ -26,6 +27,7 @@ mod maintenance;
 pub mod metrics;
 mod observation_loop;
 pub mod observer;
+mod retired_sessions;
 mod routes;
 mod scheduled_events;
 pub mod server;

@@ -22,7 +22,7 @@ use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
 use crate::state::AgentState;
 use crate::state::stall_status::StallStatus;
 use crate::state::writer_handle::WriterHandle;
-use crate::{cluster_poller, commit_proof, scheduled_events, stall, writer};
+use crate::{cluster_poller, commit_proof, retired_sessions, scheduled_events, stall, writer};
 
 pub(crate) fn start_threads(
     config: &AgentConfig,
@@ -41,6 +41,7 @@ pub(crate) fn start_threads(
     let serving_peer = ServingPeerMonitor::spawn(member_config.clone(), policy, recent, wake_observer.clone())?;
     let (writer, writer_channels) = WriterHandle::new();
     scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
+    retired_sessions::spawn_session_killer(&member_config)?;
     let ((publish_stall, stall), disk_probe) =
         (watch::channel(StallStatus::default()), Arc::clone(&observer.store_probe));
     let observation_loop = ObservationLoop {

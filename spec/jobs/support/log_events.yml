@@ -133,6 +133,8 @@ Agent:
   schema.read_failed: The agent could not read the table definitions, which are needed to find unsupported tables.
   events.reconcile_failed: The agent could not check or change which scheduled events are enabled on this member. It retries every second.
   events.unrecorded: No member runs the scheduled event, and none knows whether it should run. Enable or disable it with `ALTER EVENT`.
+  sessions.killed: The agent killed a user's sessions, because a deploy locked or dropped one of its accounts.
+  sessions.kill_failed: The agent could not end the sessions of a locked or dropped account. It retries every 2 seconds.
   stall.ended: A removed member can apply writes again, and reconnects.
   stall.removed: This member left the cluster because it blocked writes.
   stall.server_killed: The agent killed a blocked `mariadbd` that could not be cut off, that stayed blocked afterwards, or whose temporary tables had filled the disk.

@@ -75,6 +75,8 @@ pub enum ClusterWarning {
     CertificateExpiring(CertificateExpiry, Vec<String>),
     SupervisorNotRunning(Vec<String>),
     SupervisorNotResponding(Vec<String>),
+    /// A member on which seeding keeps failing, and the error.
+    SeedingFailed(String, String),
     MixedVersions {
         /// True if `versions` lists Galera versions, false if it lists versions of this release.
         is_galera_version: bool,
@@ -172,7 +174,9 @@ impl ClusterWarning {
             Self::SingleNode | Self::QuorumAtRisk | Self::ArbitratorAbsent(_) => WarningCode::QuorumAtRisk,
             Self::EvenSizedCluster(_) | Self::QuorumInOneAz { .. } => WarningCode::WeakTopology,
             Self::UnexpectedMember { .. } => WarningCode::UnexpectedMember,
-            Self::MembershipConfigMismatch(_) | Self::MixedVersions { .. } => WarningCode::DeployIncomplete,
+            Self::MembershipConfigMismatch(_) | Self::MixedVersions { .. } | Self::SeedingFailed(..) => {
+                WarningCode::DeployIncomplete
+            }
             Self::SeveralDisksFull(_) | Self::DiskNearlyFull(_) | Self::EphemeralDiskNearlyFull(_) => {
                 WarningCode::DiskNearlyFull
             }
@@ -331,6 +335,7 @@ impl fmt::Display for ClusterWarning {
                  mariadbd keeps running",
                 format_names(members)
             ),
+            ClusterWarning::SeedingFailed(member, reason) => write!(f, "on {member}, {reason}"),
             ClusterWarning::MixedVersions { is_galera_version, versions } => {
                 write!(
                     f,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use galera::position::ComparablePositions;
 use galera::timestamp::Timestamp;
 use protocol::format::group_by_key;
+use protocol::supervisor::activity_text::SEEDING_FAILED_PREFIX;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::datadir::{ABANDONED_PREFIX, FileState, QUARANTINE_PREFIX};
 use protocol::types::disk_usage::DiskSpace;
@@ -109,6 +110,10 @@ fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
             snapshot.member_names_where(|o| o.monitoring.host.next_expiring_certificate.as_ref() == Some(&first));
         warnings.push(ClusterWarning::CertificateExpiring(first, holders));
     }
+    warnings.extend(snapshot.observations.iter().find_map(|o| {
+        let reason = o.supervisor.status()?.pending_post_sync.clone()?;
+        reason.starts_with(SEEDING_FAILED_PREFIX).then(|| ClusterWarning::SeedingFailed(o.member.name.clone(), reason))
+    }));
     let release_versions: BTreeSet<&str> = snapshot.observations.iter().map(|o| o.member.version.as_str()).collect();
     let galera_versions: BTreeSet<&str> =
         snapshot.observations.iter().filter_map(|o| o.wsrep.as_ref()).map(|w| w.provider_version.as_str()).collect();

@@ -121,6 +121,9 @@ pub enum PendingPostSyncStep {
     Failed(String),
 }
 
+/// Starts the reason of a seeding failure that will persist until the manifest or the data is changed.
+pub const SEEDING_FAILED_PREFIX: &str = "the manifest's databases and users cannot be applied: ";
+
 impl fmt::Display for PendingPostSyncStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

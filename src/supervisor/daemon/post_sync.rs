@@ -12,6 +12,7 @@ use host::sql;
 use host::sql::seed::{self, refusal};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::AppliedBeforeViewCheckpoint;
+use protocol::supervisor::activity_text::SEEDING_FAILED_PREFIX;
 use protocol::supervisor::event::{PrimaryOriginFindings, ServerEvent};
 use protocol::supervisor::running::post_sync::PostSyncResult;
 use protocol::types::observation::{Observation, PeerStatus};
@@ -81,7 +82,7 @@ fn seed_until_outcome_is_clear(config: &MemberConfig) -> Result<Vec<String>, Str
             result => return result.map_err(error_text),
         };
         if reason == last_reason {
-            return Err(format!("{}{reason}", refusal::PERMANENT_FAILURE_PREFIX));
+            return Err(format!("{SEEDING_FAILED_PREFIX}{reason}"));
         }
         last_reason = reason;
     }

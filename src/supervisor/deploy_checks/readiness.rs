@@ -10,11 +10,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use host::sql::seed::refusal::PERMANENT_FAILURE_PREFIX;
 use protocol::format::format_names;
 use protocol::rules::full_disks::find_full_disks_that_delay_start;
 use protocol::rules::leave::is_primary_with_complete_data;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::supervisor::activity_text::SEEDING_FAILED_PREFIX;
 use protocol::timers::COLD_START_DELAY_UNREACHABLE;
 use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{Observation, PeerStatus, PollResult, SupervisorPhase};
@@ -145,7 +145,7 @@ pub fn check_post_start(
         return PostStartDecision::Fail(NotReadyReason::JoinRefused(refused.clone()));
     }
     if let Some(reason) = &supervisor.pending_post_sync
-        && reason.starts_with(PERMANENT_FAILURE_PREFIX)
+        && reason.starts_with(SEEDING_FAILED_PREFIX)
     {
         return PostStartDecision::Fail(NotReadyReason::SeedingFailed(reason.clone()));
     }
@@ -272,7 +272,7 @@ mod tests {
         });
         let unseedable = post_sync_pending.clone().with(|o| {
             if let SupervisorPollResult::Present(s) = &mut o.supervisor {
-                s.pending_post_sync = Some(format!("{PERMANENT_FAILURE_PREFIX}could not create database x"));
+                s.pending_post_sync = Some(format!("{SEEDING_FAILED_PREFIX}could not create database x"));
             }
         });
         let joining = |state| primary_member(0, 9, &[0, 1, 2]).with_wsrep_state(Primary, state);

@@ -5,9 +5,6 @@ use std::collections::BTreeSet;
 use super::account::{Account, AccountLocks, RemovedUser};
 use crate::config::SeedConfig;
 
-/// Starts the reason of a seeding failure that will persist until the manifest or the data is changed.
-pub const PERMANENT_FAILURE_PREFIX: &str = "the manifest's databases and users cannot be applied: ";
-
 /// Server errors that end without an operator: too many connections, no quorum, a shutdown, a lost certification, a
 /// lock or statement timeout, and a killed session.
 const TRANSIENT_ERRORS: [u16; 10] = [1040, 1047, 1053, 1020, 1180, 1213, 1205, 1969, 1317, 1927];

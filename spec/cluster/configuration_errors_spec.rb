@@ -92,10 +92,8 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
   it 'refuses an unknown option or an invalid value in pre-start, and names its property but not its value' do
     starts = log(0).scan('mariadbd.started').size
     {
-      { 'additional_my_cnf' => { 'mariadb' => { 'lc_time_names' => 'hunter2' } } } =>
-        'value is invalid.* additional_my_cnf.mariadb.lc_time_names,',
-      { 'character_set_server' => 'utf9', 'collation_server' => 'utf9_bin' } =>
-        'value is invalid.* property character_set_server,',
+      { 'additional_my_cnf' => { 'mariadb' => { 'character_set_filesystem' => 'hunter2' } } } =>
+        'value is invalid.* additional_my_cnf.mariadb.character_set_filesystem,',
       { 'provider_options' => { 'gcs.fc_limt' => 5 } } => 'no such option.* provider_options.gcs.fc_limt,'
     }.each do |changes, message|
       expect { deploy(changes.transform_keys { |name| "mariadb.#{name}" }) }

@@ -35,6 +35,10 @@ RSpec.describe 'The values in additional_my_cnf', type: :rendering do
       'mysqld.wait_timeout: expected a whole number of seconds from 1 to 31536000, without a unit, found "10m".',
     'mysqld: {innodb_flush_log_at_trx_commit: on}' => /expected a whole number from 0 to 3.*found true/,
     'mysqld: {default_time_zone: +01:00}' => /default_time_zone: expected text, found 3600.* in quotes/,
+    'mysqld: {default_time_zone: UTC}' => /expected SYSTEM or an offset.*found "UTC".* load the time zone tables/,
+    'mysqld: {loose_default_time_zone: "+14:00"}' => /expected SYSTEM or an offset/,
+    'mysqld: {lc_time_names: german}' => /expected one of .*de_DE/,
+    'mysqld: {default_storage_engine: InoDB}' => /expected one of .*InnoDB/,
     'mysqld: {secure_timestamp: NO}' => /expected one of NO, SUPER.*found false.* in quotes/,
     'mysqld: {report_password: 0644}' => /report_password: expected text, found another value \(not shown\)/,
     'mysqld: {transaction_isolation: READ COMMITTED}' => /expected one of .*READ-COMMITTED/,
@@ -63,6 +67,7 @@ RSpec.describe 'The values in additional_my_cnf', type: :rendering do
    'mysqld: {skip_name_resolve: false, skip-local-infile: true, hot.key_buffer_size: 8M}',
    '{mysqld: {loose_max_binlog_total_size: 1G}, mariadb-11.8: {max_binlog_total_size: 1G}}',
    'mysqld: {plugin_load_add: simple_password_check.so, simple_password_check_digits: 2, loose_server_audit_mode: 0}',
+   'mysqld: {loose_default_time_zone: Europe/Berlin, lc_time_names: de_DE, default_storage_engine: innodb}',
    'mysqld: {plugin_dir: /var/vcap/packages/plugins, own_option: 1}',
    '{mysqldump: {max_allowed_packet: 1G, quick: true}, sst: {rlimit: 10m}, client: {user: me}}'].each do |yaml|
     it("can be #{yaml}") { expect(errors(yaml)).to eq([]) }

@@ -120,6 +120,8 @@ RSpec.describe 'Property validation', type: :rendering do
       *%w[binlog_do_db binlog-ignore-db loose-binlog-ign].map do |name|
         [mysqld.(name => 'shop'), /#{name}: must not be set: Galera would not replicate/]
       end,
+      [mysqld.('character-set-server' => 'utf9'), /character-set-server: expected the name of a MariaDB character set/],
+      [mysqld.('collation_server' => 'latin1_bin'), /collation_server: latin1_bin is not a collation of .* utf8mb4/],
       [mysqld.('plugin-load' => 'disks'), /must not be set: .* plugin_load_add/],
       [mysqld.('maximum-alter-algorithm' => 'INSTANT'), /must not be set: DDL that it refuses/],
       [mysqld.('wsrep_forced_binlog_format' => 'STATEMENT'), /must not be set: Galera must replicate rows/],
@@ -393,7 +395,8 @@ RSpec.describe 'Property validation', type: :rendering do
       user.('host' => '10.%').merge('removed_users' => ['app@%', 'dana@example.com']),
       { 'seeded_databases' => %w[uca1400_ai_ci UTF8_BIN binary].map { |it| { 'name' => it, 'collation' => it } } },
       user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"),
-      { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('table_open_cache' => 500)
+      { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('table_open_cache' => 500),
+      mysqld.('character_set_server' => 'utf8mb3', 'collation_server' => 'utf8mb3_general_ci')
     ],
     'galera-agent' => [{ 'tls' => agent_tls.merge('client' => pair, 'mode' => 'offered') },
                        { 'endpoint_password' => 'x' }],

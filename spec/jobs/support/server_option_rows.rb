@@ -16,6 +16,10 @@ class ServerOptionRows
   VARIABLES = 'SELECT LOWER(VARIABLE_NAME), VARIABLE_TYPE, NUMERIC_MIN_VALUE, NUMERIC_MAX_VALUE, NUMERIC_BLOCK_SIZE, ' \
               "ENUM_VALUE_LIST, COMMAND_LINE_ARGUMENT, REPLACE(VARIABLE_COMMENT, '\\n', ' ') " \
               'FROM information_schema.SYSTEM_VARIABLES'
+  # The tables that list the values of options whose type does not.
+  CHOICES = { 'SELECT NAME FROM information_schema.LOCALES' => %w[lc_messages lc_time_names],
+              "SELECT ENGINE FROM information_schema.ENGINES WHERE SUPPORT <> 'NO'" => %w[default_storage_engine] }
+    .freeze
 
   def initialize(series) = @series = Lab::Series.named(series)
 
@@ -72,14 +76,21 @@ class ServerOptionRows
 
   # Maps the name of each variable to its type. `--bootstrap` would crash on this query.
   def query_variables(libraries)
-    File.write("#{@dir}/init.sql", "#{VARIABLES} INTO OUTFILE '#{@dir}/variables';\nSHUTDOWN;\n")
+    queries = [VARIABLES, *CHOICES.keys].map.with_index { |query, at| "#{query} INTO OUTFILE '#{@dir}/result-#{at}';" }
+    File.write("#{@dir}/init.sql", [*queries, 'SHUTDOWN;'].join("\n"))
     run('timeout', '60', *server_command, '--skip-grant-tables', '--skip-networking', "--socket=#{@dir}/socket",
         '--innodb-log-file-size=4M', "--init-file=#{@dir}/init.sql", "--plugin-load-add=#{libraries.join(';')}")
-    File.readlines("#{@dir}/variables", chomp: true).to_h do |line|
+    types = read_result(0).to_h do |line|
       name, *columns = line.split("\t", -1).map { |column| column unless column == '\N' }
       [name, variable_type(name, columns)]
     end
+    CHOICES.values.each.with_index(1) do |names, at|
+      names.each { |name| types[name] = "enum #{read_result(at).sort.join(' ')}" }
+    end
+    types
   end
+
+  def read_result(number) = File.readlines("#{@dir}/result-#{number}", chomp: true)
 
   def variable_type(name, (type, min, max, step, choices, argument, comment))
     return "#{type.downcase} #{choices.tr(',', ' ')}" if choices && type.match?(/ENUM|SET/)

@@ -64,6 +64,25 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     end
   end
 
+  it 'disconnects a replica that keeps the oldest binary log, but not one that has caught up' do
+    read = 'timeout 200 mariadb-binlog --no-defaults -R -h 127.0.0.1 -uapp -papp --stop-never --raw'
+    file = value(0, 'SHOW MASTER STATUS')
+    readers = ["#{read.delete_suffix(' --raw')} --stop-never-slave-server-id=77 #{file} | sleep 200",
+               "cd $(mktemp -d) && #{read} --stop-never-slave-server-id=78 #{file}"]
+    sessions = -> { rows(0, "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump' ORDER BY ID") }
+    readers.each_with_index do |reader, index|
+      lab.exec(0, 'sh', '-c', "(#{reader}) >/dev/null 2>&1 </dev/null &")
+      wait('the replica to connect') { sessions.call.size > index }
+    end
+    caught_up = sessions.call.last
+    rows(0, Array.new(45) { rewrite_row(500_000) }.join(';'))
+    wait('mysql/0 to purge binary logs') { binlog_mib(0) <= 23 }
+    expect(sessions.call).to eq([caught_up])
+    expect(ctl(0, 'events').text).to include('disconnected the replica app@')
+  ensure
+    lab.sql(0, 'KILL USER app')
+  end
+
   it 'gets a deploy with larger disks through while all disks are full and their reserves are used up' do
     rows(0, rewrite_row(10))
     # mysql/0 acknowledges commits that the others have no space to apply, and is stopped first.

@@ -60,7 +60,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       'max_open_files' => [100_000, 'open_files_limit' => '100000'],
       'character_set_server' => ['latin1', 'character_set_server' => 'latin1'],
       'collation_server' => ['latin1_swedish_ci', 'collation_server' => 'latin1_swedish_ci'],
-      'binlog.expire_days' => [3, 'expire_logs_days' => '3'],
       'audit_log.enabled' => [true,
                               'server_audit_logging' => 'ON', 'server_audit_events' => 'QUERY_DDL,QUERY_DCL',
                               'server_audit_excl_users' => 'vcap',

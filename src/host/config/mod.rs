@@ -240,6 +240,9 @@ pub struct MariaDbConfig {
     pub sizing: SizingConfig,
     /// Share of the data directory's disk that binary logs may use.
     pub binlog_max_disk_percent: u8,
+    /// Age at which a binary log is purged, once it is archived; 0 for never.
+    #[serde(default)]
+    pub binlog_expire_secs: u64,
     pub socket: PathBuf,
     pub error_log: PathBuf,
     pub port: u16,

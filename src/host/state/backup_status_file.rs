@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use protocol::backup_status::member_status::MemberBackupStatus;
+use protocol::backup_status::member_status::{BinlogArchiveState, MemberBackupStatus};
 
 use crate::clock::BootInstant;
 use crate::files::write_atomically;
@@ -33,6 +33,15 @@ pub fn write_backup_status(run_dir: &Path, status: &MemberBackupStatus) -> Resul
 /// Reads the backup status. Returns `None` if the file is missing or stale, which means that the backup daemon is not
 /// running.
 pub fn read_backup_status(run_dir: &Path) -> Option<Box<MemberBackupStatus>> {
-    let (written_at, status) = serde_json::from_slice(&fs::read(run_dir.join(STATUS_FILE_NAME)).ok()?).ok()?;
+    let (written_at, status) = read_last_status(run_dir)?;
     (BootInstant::now().secs_since(&written_at)? < STALE_AFTER_SECS).then_some(status)
+}
+
+/// Returns whether the backup daemon has run since the VM started, and did not archive binlogs when it last did.
+pub fn was_archiving_off(run_dir: &Path) -> bool {
+    read_last_status(run_dir).is_some_and(|(_, status)| status.archive_state == BinlogArchiveState::Off)
+}
+
+fn read_last_status(run_dir: &Path) -> Option<(BootInstant, Box<MemberBackupStatus>)> {
+    serde_json::from_slice(&fs::read(run_dir.join(STATUS_FILE_NAME)).ok()?).ok()
 }

@@ -9,3 +9,4 @@ pub mod out_of_rotation;
 pub mod server_marker;
 pub mod state_file;
 pub mod state_store;
+pub mod unarchived_purge;

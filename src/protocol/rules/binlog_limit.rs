@@ -1,12 +1,13 @@
-//! Limits the total size of a member's binary logs. MariaDB 10.11 deletes them only by age.
+//! Limits the total size and the age of a member's binary logs. MariaDB's own limits would not wait for the archive.
 //!
-//! The oldest files are purged first, and even below the limit if the disk is about to fill. Files that the `backup` job has not archived yet are kept beyond the limit, until
-//! the disk is about to fill. They are then purged too: a gap in the binlog archive ends with the next full backup,
-//! which the job takes automatically, whereas full disks stop all writes.
+//! The oldest files are purged first, and even below the limit if the disk is about to fill. Files that the `backup` job
+//! may not have archived are kept beyond both limits, until the disk is about to fill. They are then purged too: a gap in
+//! the binlog archive ends with the next full backup, which the job takes automatically, whereas full disks stop all
+//! writes.
 
 use crate::backup_status::cluster_status::ClusterBackupStatus;
 use crate::backup_status::member_status::BinlogArchiveState;
-use crate::types::observation::HostStatus;
+use crate::types::observation::{HostStatus, Observation};
 
 /// Upper bound for the age of a backup status that was polled from an agent.
 const STATUS_DELAY_SECS: u64 = 20;
@@ -24,6 +25,8 @@ pub struct BinlogFile {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BinlogPurge {
     Purge(String),
+    /// Purge the binary logs before the named file because of their age. The disk has room for them.
+    Expire(String),
     /// Purge the binary logs before the named file, although the archive lacks some of them.
     PurgeUnarchived(String),
     /// Keep all files, because the oldest one has not been archived.
@@ -31,9 +34,37 @@ pub enum BinlogPurge {
 }
 
 /// Returns the seconds for which transactions may not have been archived; `None` if no member archives binlogs.
-pub fn unarchived_secs(status: &ClusterBackupStatus) -> Option<u64> {
+///
+/// While no `backup` job reports, nothing counts as archived, unless the local one `was_off` when it last ran.
+pub fn unarchived_secs(observations: &[&Observation], was_off: bool) -> Option<u64> {
+    let Some(status) = ClusterBackupStatus::from_observations(observations.iter().copied()) else {
+        let may_have_job = observations.is_empty() || observations.iter().any(|o| o.monitoring.host.has_backup_job);
+        return (may_have_job && !was_off).then_some(u64::MAX);
+    };
     let is_enabled = status.members.iter().any(|(_, member)| member.archive_state != BinlogArchiveState::Off);
     is_enabled.then(|| status.archive_age_secs().unwrap_or(u64::MAX).saturating_add(STATUS_DELAY_SECS))
+}
+
+/// Returns how many of the `closed` files the archive can spare. The archiver resumes by finding the last archived
+/// commit in the local files, so the newest archived file stays.
+fn count_archived(closed: &[BinlogFile], unarchived_secs: Option<u64>) -> usize {
+    unarchived_secs
+        .map_or(closed.len(), |secs| closed.iter().take_while(|file| file.age_secs > secs).count().saturating_sub(1))
+}
+
+/// Decides which of `files`, oldest first, to purge because they are archived and older than `max_age_secs`, where 0
+/// means no limit.
+pub fn plan_binlog_expiry(
+    files: &[BinlogFile],
+    max_age_secs: u64,
+    unarchived_secs: Option<u64>,
+) -> Option<BinlogPurge> {
+    let (_, closed) = files.split_last()?;
+    let old = closed.iter().take_while(|file| max_age_secs > 0 && file.age_secs > max_age_secs).count();
+    match old.min(count_archived(closed, unarchived_secs)) {
+        0 => None,
+        expired => files.get(expired).map(|file| BinlogPurge::Expire(file.name.clone())),
+    }
 }
 
 /// Decides which of `files`, oldest first, to purge so that the rest use at most `max_disk_percent` of the disk. Returns
@@ -57,9 +88,7 @@ pub fn plan_binlog_purge(
     if excess == 0 && !host.is_disk_about_to_fill() {
         return None;
     }
-    // The archiver resumes by finding the last archived commit in the local files, so the newest archived file stays.
-    let archived = unarchived_secs
-        .map_or(closed.len(), |secs| closed.iter().take_while(|file| file.age_secs > secs).count().saturating_sub(1));
+    let archived = count_archived(closed, unarchived_secs);
     let name = |index: usize| files.get(index).map(|file| file.name.clone());
     match archived {
         0 if excess == 0 => None,
@@ -76,7 +105,7 @@ pub fn plan_binlog_purge(
 mod tests {
     use galera::table_test::check_all_rows;
 
-    use super::BinlogPurge::{AwaitArchive, Purge, PurgeUnarchived};
+    use super::BinlogPurge::{AwaitArchive, Expire, Purge, PurgeUnarchived};
     use super::*;
     use crate::backup_status::member_status::MemberBackupStatus;
     use crate::fixtures::primary_of_three;
@@ -118,10 +147,39 @@ mod tests {
         check_all_rows(rows, |(archive_state, archive_age_secs, expected)| {
             let status = MemberBackupStatus { archive_state, archive_age_secs, ..MemberBackupStatus::default() };
             let member = primary_of_three(0).with(|o| o.monitoring.host.backup_status = Some(Box::new(status)));
-            assert_eq!(
-                unarchived_secs(&ClusterBackupStatus::from_observations([&member].into_iter()).unwrap()),
-                expected
-            );
+            assert_eq!(unarchived_secs(&[&member], false), expected);
+        });
+    }
+
+    #[test]
+    fn everything_is_unarchived_while_the_backup_job_is_stopped() {
+        let (without_job, stopped) =
+            (primary_of_three(0), primary_of_three(1).with(|o| o.monitoring.host.has_backup_job = true));
+        let rows = [
+            (vec![&stopped], false, Some(u64::MAX), "the job is stopped"),
+            (vec![], false, Some(u64::MAX), "no agent answers"),
+            (vec![&stopped], true, None, "the job did not archive"),
+            (vec![&without_job], false, None, "there is no job"),
+        ];
+        check_all_rows(rows, |(observations, was_off, expected, case)| {
+            assert_eq!(unarchived_secs(&observations, was_off), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn old_files_expire_only_once_they_are_archived() {
+        let files: Vec<BinlogFile> =
+            (0..6).map(|n| BinlogFile { name: n.to_string(), bytes: 1, age_secs: 500 - 100 * n }).collect();
+        let rows = [
+            (0, None, None),
+            (500, None, None),
+            (250, None, Some(Expire("3".into()))),
+            (250, Some(20), Some(Expire("3".into()))),
+            (250, Some(350), Some(Expire("1".into()))),
+            (250, Some(u64::MAX), None),
+        ];
+        check_all_rows(rows, |(max_age_secs, unarchived, expected)| {
+            assert_eq!(plan_binlog_expiry(&files, max_age_secs, unarchived), expected, "{max_age_secs} {unarchived:?}");
         });
     }
 }

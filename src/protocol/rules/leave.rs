@@ -11,7 +11,8 @@
 //!    `bosh restart` is allowed, because the hooks cannot tell whether the whole deployment is stopping. No member then
 //!    takes over.
 //!
-//! None applies if the whole deployment is being deleted, or if only one member is configured.
+//! None applies if the whole deployment is being deleted, and only the second if one member is configured.
+//! [`super::last_backup`] also protects the backups on a member's disk.
 //!
 //! # The rule
 //!
@@ -143,6 +144,8 @@ pub enum LeaveRefused {
     PeerLeavesFirst(String),
     /// The member's disk would be deleted, and no remaining member is known to have all of its data.
     OnlyCopy { position: PositionStatus, reason: Box<OnlyCopyReason> },
+    /// The member's disk would be deleted with the named backup, and no remaining member has one that is as good.
+    LastBackup(String),
     /// The member is the last one serving, and after its restart would wait for the listed peers, which are stopped.
     WouldNotRestart(Vec<String>),
     /// All other members were deleted, but an arbitrator still votes. Galera would not mark this member as the last to
@@ -159,6 +162,7 @@ impl LeaveRefused {
             LeaveRefused::JoinerVoteNeeded(_) | LeaveRefused::PeerLeavesFirst(_) => true,
             LeaveRefused::PeersNotReady(others) => others.unhealthy.is_empty() && others.unreachable.is_empty(),
             LeaveRefused::OnlyCopy { .. }
+            | LeaveRefused::LastBackup(_)
             | LeaveRefused::WouldNotRestart(_)
             | LeaveRefused::OnlyArbitratorRemains
             | LeaveRefused::SuccessorDiffers(_) => false,
@@ -182,6 +186,11 @@ impl fmt::Display for LeaveRefused {
             LeaveRefused::OnlyCopy { position, reason } => {
                 write!(f, "its disk would be deleted, and may hold the only copy of its data ({position}): {reason}")
             }
+            LeaveRefused::LastBackup(name) => write!(
+                f,
+                "its disk would be deleted with backup {name}, and no remaining member reports a backup that is as \
+                 recent and as well tested"
+            ),
             LeaveRefused::WouldNotRestart(stopped) => write!(
                 f,
                 "it is the last serving member, and after a restart it would wait for the stopped members ({})",
@@ -202,6 +211,8 @@ impl fmt::Display for LeaveRefused {
 pub enum OnlyCopyReason {
     #[displaydoc("no remaining member is serving ({0})")]
     NoPeerServing(PeersByAvailability),
+    #[displaydoc("the cluster has no other member")]
+    OnlyMember,
     #[displaydoc("no remaining member is primary")]
     NoPrimary,
     #[displaydoc("there are two primary components")]
@@ -344,6 +355,10 @@ pub fn check_leave(
         return Ok(LeaveAllowed::DeploymentDeleted);
     }
     if others.is_empty() {
+        if intent.instance_deleted && own.position_status != PositionStatus::Empty {
+            let reason = Box::new(OnlyCopyReason::OnlyMember);
+            return Err(LeaveRefused::OnlyCopy { position: own.position_status.clone(), reason });
+        }
         return Ok(LeaveAllowed::OnlyMember);
     }
     if !may_be_in_primary(own, others) {
@@ -742,6 +757,7 @@ mod tests {
                 "two members: the other stays primary",
             ),
             (own(), vec![], UPDATE, "yes: this is the only member", "a single node"),
+            (own(), vec![], SCALE_IN, "no: its disk would be deleted", "a single node moves to another AZ"),
             (
                 own(),
                 vec![in_state(1, Primary, Donor), serving_peer(2)],

@@ -45,6 +45,7 @@ pub mod force_advice;
 pub mod full_disks;
 pub mod health;
 pub mod join;
+pub mod last_backup;
 pub mod leave;
 pub mod leave_with_unreadable_config;
 pub mod missing_commits;

@@ -7,9 +7,11 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::switchover::fetch_statuses;
 use host::config::MemberConfig;
 use host::observe;
+use protocol::rules::last_backup::check_last_backup;
 use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused, check_leave};
 use protocol::types::observation::PeerStatus;
 
+use super::local_backups::find_local_backups;
 use super::{ClusterJoinProgressTracker, POLL_INTERVAL};
 
 /// Polls the cluster until this member may leave. All calls on one gate share a single stall timeout, `timeouts.drain`.
@@ -34,7 +36,12 @@ impl<'a> LeaveGate<'a> {
         }
         let others = AgentClient::poll_peers(self.config, false);
         self.progress.on_poll(others.iter().filter_map(PeerStatus::observation).chain([&own]));
-        Ok(check_leave(&own, &others, self.intent))
+        let backups = match &self.config.paths.persistent_disk {
+            Some(disk) if self.intent.instance_deleted => find_local_backups(disk, &self.config.mariadb.data_dir),
+            _ => Vec::new(),
+        };
+        let decision = check_leave(&own, &others, self.intent);
+        Ok(decision.and_then(|allowed| check_last_backup(&backups, &others, self.intent).map(|()| allowed)))
     }
 
     /// Waits until this member may leave, and passes each new reason for waiting to `report`.

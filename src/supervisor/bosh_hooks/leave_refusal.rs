@@ -13,6 +13,11 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
              renamed without migrated_from, deploy the previous name again. If the cluster is serving and this \
              member has failed, run `galera-ctl rejoin` on it"
         }
+        LeaveRefused::LastBackup(_) => {
+            "Run `galera-ctl backup take` and `galera-ctl backup verify` on a member that stays, and try again. To \
+             lose the backups instead, run `monit stop backup` on this member, and `galera-ctl backup remove BACKUP` \
+             for each of them"
+        }
         LeaveRefused::WouldNotRestart(_) => {
             "Start them first with `bosh start`. If this deploy has deleted one, run `galera-ctl maintenance on MEMBER \
              --reason deleted` with its name, and try again. To stop the whole cluster, run `bosh stop` without --hard first. To \

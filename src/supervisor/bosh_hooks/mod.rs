@@ -11,6 +11,7 @@
 pub mod drain;
 pub mod leave_gate;
 pub mod leave_refusal;
+mod local_backups;
 pub mod post_deploy;
 pub mod post_start;
 pub mod post_stop;

@@ -27,8 +27,15 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
   end
 
   context 'with archived binlogs on a share' do
+    app = { 'role' => 'schema', 'databases' => ['shop'], 'password' => 'app' }
+    properties = { 'mariadb.binlog.max_disk_percent' => 5, 'mariadb.binlog.expire_days' => 0.0001,
+                   'mariadb.seeded_databases' => ['shop'], 'mariadb.seeded_users' => { 'app' => app } }
     ClusterSpec.with_lab(self, 'bkalert', rebuild_on_failure: false, nodes: 1, ops: BackupHelpers::BINLOG_OPS,
-                         properties: BackupHelpers::SHARE.merge(unscheduled))
+                         disk: 1024, properties: BackupHelpers::SHARE.merge(unscheduled, properties))
+
+    def binlogs = Dir[lab.vm(0).path(data_path(0, 'mysql-bin.0*'))].sort
+    def as_app(sql) = lab.exec(0, 'mariadb', '--no-defaults', '-h', lab.address(0), '-uapp', '-papp', '-e', sql)
+    def accept_data = expect_success(ctl(0, *ctl(0, 'accept-data').out[/galera-ctl (accept-data .*)/, 1].split))
 
     def segments = Dir[File.join(lab.dir, 'share/backups/*/logs/*/*.binlog.zst.age')]
 
@@ -96,6 +103,72 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
       end
       expect(warnings).not_to include(/the backup job is not running/)
     end
+
+    it 'keeps unarchived binlogs while the job is stopped, until the disk would fill, and then reports the gap' do
+      gap = /BackupNeeded: mysql.0 purged unarchived binary logs/
+      write_and_archive
+      with_job_stopped(0, 'backup') do
+        wait('the status of the backup job to expire') { backup_status(0).empty? }
+        unarchived = binlogs.last
+        rows(0, "CREATE TABLE ledger.wide (id INT PRIMARY KEY, v LONGBLOB) SELECT 1 AS id, '' AS v")
+        rows(0, Array.new(40) { |n| "UPDATE ledger.wide SET v = REPEAT('#{n % 10}', 1000000)" }.join(';'))
+        wait('the supervisor to keep the logs') { log(0).include?('binlog.kept') }
+        wait('the oldest log to expire') { Time.now - File.mtime(unarchived) > 15 }
+        rows(0, 'FLUSH BINARY LOGS')
+        expect(binlogs).to include(unarchived)
+        free = '$(df -m --output=avail /var/vcap/store | tail -1)'
+        expect_success(lab.exec(0, 'sh', '-c', "fallocate -l $((#{free} - 30))M /var/vcap/store/filler"))
+        wait('the warning of a gap') { warnings.any?(gap) }
+        expect(binlogs).not_to include(unarchived)
+      ensure
+        lab.exec(0, 'rm', '/var/vcap/store/filler')
+      end
+      wait('a new backup to end the warning', 180) { sleep(1) && warnings.none?(gap) }
+      wait('status to show the gap', 30) { ctl(0, 'status').text.include?('starts after a gap') }
+      wait('archived logs to expire') { binlogs.size <= 2 }
+    end
+
+    it 'warns of a reverted disk that only the archive reveals, until an operator accepts the data' do
+      write_and_archive
+      lab.power_off(0)
+      lab.vm(0).with_disk { |disk| Lab.run!('cp', '-a', "#{disk}/mariadb", File.join(lab.dir, 'snapshot')) }
+      lab.power_on(0)
+      wait_healthy
+      wait('binlog archiving to resume', 120) { backup_status(0).dig('archive_state', 'type') == 'archiving' }
+      rows(0, Array.new(20) { |n| "INSERT INTO ledger.entries VALUES ('lost #{n}')" }.join(';'))
+      wait_archived
+      expect(warnings).not_to include(/PossibleDataLoss/)
+      lab.power_off(0)
+      lab.vm(0).with_disk do |disk|
+        FileUtils.rm_r("#{disk}/mariadb")
+        Lab.run!('cp', '-a', File.join(lab.dir, 'snapshot'), "#{disk}/mariadb")
+      end
+      lab.power_on(0)
+      wait_healthy
+      wait_warning('PossibleDataLoss', /\Athe binlog archive of backup \S+ has transactions that this cluster lacks/)
+      rows(0, Array.new(50) { |n| "INSERT INTO ledger.entries VALUES ('new #{n}')" }.join(';'))
+      lab.restart
+      wait_warning('PossibleDataLoss')
+      accept_data
+      expect(warnings).not_to include(/PossibleDataLoss/)
+    end
+
+    it 'refuses writes after the loss of the disk, also while the storage fails, until an operator accepts that' do
+      share = File.join(lab.dir, 'share/backups')
+      lab.vm(0).remove.then { lab.vm(0).remove_disk }
+      File.chmod(0, *Dir["#{share}/*/full"])
+      lab.deploy
+      expect(ctl(0, 'status').text).to include('DOWN', 'it is unknown whether it has backups', 'Permission denied')
+      expect(as_app('CREATE TABLE shop.t (id INT PRIMARY KEY)').err).to include('ERROR 1290')
+      File.chmod(0o700, *Dir["#{share}/*/full"])
+      wait('status to name the backup') { ctl(0, 'status').text.match?(/backup \S+ has other data/) }
+      expect(ctl(0, 'accept-data', '--confirm-data-loss', 'another').status).to eq(3)
+      expect(as_app('CREATE TABLE shop.t (id INT PRIMARY KEY)').err).to include('ERROR 1290')
+      accept_data
+      expect_success(as_app('CREATE TABLE shop.t (id INT PRIMARY KEY)'))
+      expect_success(ctl(0, 'status'))
+      expect(warnings).not_to include(/PossibleDataLoss/)
+    end
   end
 
   context "with backups on the members' own disks" do
@@ -110,6 +183,16 @@ RSpec.describe 'backup status, warnings and metrics', :aggregate_failures, type:
         expect(backup_warnings).to match([BackupHelpers::LOCAL_REPOSITORY_WARNING])
         expect(overview['backups']).to include('mysql/1')
       end
+    end
+
+    it 'does not delete the member that has the last backup, even while its job is stopped' do
+      name = take_and_verify(1)
+      lab.monit(1, 'stop', 'backup')
+      expect { lab.deploy(nodes: 1) }.to raise_error(Lab::Error, /pre-stop/)
+      expect(log(1, 'mariadb/pre-stop.stderr.log').split.join(' ')).to include("would be deleted with backup #{name}")
+      take_and_verify(0)
+      lab.deploy(nodes: 1)
+      expect(lab.members).to eq(['mysql/0'])
     end
   end
 end

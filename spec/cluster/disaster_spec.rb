@@ -41,6 +41,13 @@ RSpec.describe 'a disaster', type: :cluster do
     FileUtils.mv(local('share'), FileUtils.mkdir_p(lab.dir).first)
   end
 
+  def expect_no_clients(reason)
+    status = ctl(0, 'status')
+    expect([status.status, status.text]).to match([12, include('NoWriter', reason, 'galera-ctl accept-data')])
+    expect(lab.members.map { |i| value(i, 'SELECT @@read_only') }).to all(eq('1'))
+    expect(lab.members.map { |i| http(i, '/', auth: false) }).to all(eq([503, 'awaiting-restore']))
+  end
+
   def wait_backup_idle
     wait('a verified backup of this data', 240) do
       sleep(1) && backup_warnings.grep(/BackupNeeded/).empty? &&
@@ -74,14 +81,13 @@ RSpec.describe 'a disaster', type: :cluster do
 
     reader = GuideReader.new(lab, @dir)
     FileUtils.cp(ops - [local('own.yml')], @dir)
-    # An operator would be told to try again while the job takes the first backup of the empty cluster.
     chosen = lambda do |_|
-      wait_backup_idle
-      expect(backup_warnings).to include(/PossibleDataLoss/).and all(satisfy { |text| !text.include?('authenticat') })
+      expect_no_clients("backup #{name} has other data")
+      expect(backup(0, 'list').out.scan(/^\d{8}T\S+/).first).to eq(name)
       name
     end
-    placeholders = { 'OLD_KEY' => ->(_) { old_key }, 'BACKUP' => chosen,
-                     'YOUR_OPTIONS' => ->(_) { ops.map { |file| "-o #{File.basename(file)}" }.join(' ') } }
+    options = ['-v deployment_name=mariadb-galera', *ops.map { |file| "-o #{File.basename(file)}" }].join(' ')
+    placeholders = { 'OLD_KEY' => ->(_) { old_key }, 'BACKUP' => chosen, 'YOUR_OPTIONS' => ->(_) { options } }
     reader.follow('how-to/back-up/disaster-recovery.md', 'Restore the cluster', samples: [], placeholders: placeholders)
 
     wait_healthy
@@ -108,6 +114,7 @@ RSpec.describe 'a disaster', type: :cluster do
     members.each_with_index { |member, index| FileUtils.mv(lab.vm(member).disk, local("disk-#{index}")) }
     destroy_deployment
     lab.up(ops: ops)
+    expect_no_clients('fail authentication')
     lab.stop
     lab.stop(hard: true)
     members.each_with_index do |member, index|

@@ -109,6 +109,35 @@ RSpec.describe 'planned switchover', type: :cluster do
     rows(1, 'SET GLOBAL wsrep_reject_queries = NONE')
   end
 
+  it 'refuses a switchover to a member whose new sessions cannot write, and prints the statement that fixes it' do
+    standby = (lab.members - [current_writer]).first
+    settings = ['tx_read_only = 1', 'autocommit = 0', "init_connect = 'SET NAMES utf8mb4; SET no_such_variable = 1'",
+                'max_statement_time = 0.000001', 'sql_select_limit = 0', 'default_storage_engine = MyISAM',
+                'enforce_storage_engine = Aria', 'max_join_size = 1', 'wsrep_max_ws_rows = 1',
+                'max_prepared_stmt_count = 0', 'max_allowed_packet = 1024', 'max_binlog_cache_size = 4096',
+                'max_session_mem_used = 500000', 'wsrep_max_ws_size = 1024', 'wsrep_OSU_method = RSU']
+    settings.each do |setting|
+      rows(standby, "SET GLOBAL #{setting}")
+      expect(run_ctl(standby, 'switchover', standby)).to match([3, /new sessions cannot write: #{setting[/\w+/]}/])
+      status, text = run_ctl(standby, 'status')
+      expect([status, text]).to match([10, include('Misconfigured')])
+      expect(ctl(standby, 'sql', '-e', text[/galera-ctl sql -e '(.*?)'/, 1])).to be_ok
+    end
+    rows(standby, "SET GLOBAL init_connect = 'SET NAMES utf8mb4', GLOBAL max_statement_time = 1")
+    expect(run_ctl(standby, 'status').first).to eq(0)
+    rows(standby, 'SET GLOBAL init_connect = DEFAULT, GLOBAL max_statement_time = DEFAULT')
+  end
+
+  it 'moves the role away from a writer whose new sessions cannot write' do
+    writer = current_writer
+    rows(writer, 'SET GLOBAL tx_read_only = 1')
+    wait('another writer') { (writers - [writer, nil]).any? }
+    expect(connect('proxy/0').query('SELECT @@tx_read_only')).to eq([['0']])
+  ensure
+    rows(writer, 'SET GLOBAL tx_read_only = 0')
+    expect(ctl(writer, 'switchover', writer, limit: 200)).to be_ok
+  end
+
   it 'takes members out of rotation and back in, but never the last one' do
     [1, 0].each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out of rotation/]) }
     wait('the health check to report out-of-rotation') { http(0, '/', auth: false) == [503, 'out-of-rotation'] }

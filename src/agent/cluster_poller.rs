@@ -15,6 +15,7 @@ use host::state::journal::Journal;
 use protocol::log_event::LogLevel;
 use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
 use protocol::types::last_known_good::LastKnownGood;
+use protocol::types::lost_data::RestoreWait;
 use protocol::types::observation::{PeerStatus, PollResult};
 use serde_json::json;
 
@@ -189,7 +190,8 @@ impl ClusterPoller {
 /// Returns the level of `diagnosis.changed`: `Error` if clients cannot write and no recovery is under way.
 fn diagnosis_level(finding: &ClusterFinding, verdict: Verdict) -> LogLevel {
     match (finding, verdict) {
-        (ClusterFinding::FirstDeploy(_), _) | (_, Verdict::Healthy) => LogLevel::Info,
+        (ClusterFinding::FirstDeploy(_) | ClusterFinding::AwaitingRestore(RestoreWait::NotListed), _)
+        | (_, Verdict::Healthy) => LogLevel::Info,
         _ if verdict == Verdict::Degraded || finding.code() == ClusterCode::ClusterStarting => LogLevel::Warn,
         _ => LogLevel::Error,
     }

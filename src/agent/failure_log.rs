@@ -23,6 +23,10 @@ impl FailureLog {
         FailureLog { write: |reason| log::warn("sessions.kill_failed", &[("reason", &reason)]), last_reason: None }
     }
 
+    pub(crate) fn of_lost_data() -> FailureLog {
+        FailureLog { write: |reason| log::warn("lost_data.check_failed", &[("reason", &reason)]), last_reason: None }
+    }
+
     /// Returns the step's value, or logs its failure on another thread, because the log disk may hang.
     pub(crate) fn check<T>(&mut self, result: Result<T>) -> Option<T> {
         let (write, reason) = (self.write, result.as_ref().err().map(|error| format!("{error:#}")));

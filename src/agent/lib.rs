@@ -10,6 +10,7 @@
 //! | `cluster_poller`, `serving_peer_monitors` | Threads that poll the other members |
 //! | `writer`, `causal_read` | Claiming and handing over the writer role, and the check that a member has caught up |
 //! | `commit_proof` | Stopping a server that commits without replicating |
+//! | `lost_data` | Keeping clients from an empty cluster that has backups, and noticing reverted disks |
 //! | `maintenance` | Maintenance mode records |
 //! | `stall` | Taking the member out of the cluster while it blocks the others |
 //! | `scheduled_events` | Enabling the scheduled events on the writer |
@@ -23,6 +24,7 @@ pub mod config;
 mod failure_log;
 pub mod http;
 pub mod last_known_good;
+mod lost_data;
 mod maintenance;
 pub mod metrics;
 mod observation_loop;
@@ -38,4 +40,5 @@ mod startup;
 mod state;
 mod writer;
 
+pub use lost_data::accept_data;
 pub use writer::server_gate::store_read_only_mode;

@@ -12,11 +12,13 @@ use host::mariadbd::eviction::clear_completed_eviction;
 use host::program::watchdog;
 use protocol::log_event::LogLevel;
 use protocol::rules::health::{HealthPolicy, HealthState, MemberHealth, evaluate_health};
+use protocol::types::lost_data::RestoreWait;
 use protocol::types::writer::WriterStatus;
 use tokio::sync::watch;
 
 use super::cluster_poller::{SharedClusterPoll, latest_poll};
 use super::serving_peer_monitors::ServingPeerMonitor;
+use crate::lost_data::LostDataMonitor;
 use crate::observer::MemberObserver;
 use crate::snapshot::{OBSERVATION_INTERVAL, ObservationSnapshot};
 use crate::state::stall_status::StallStatus;
@@ -28,6 +30,7 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct ObservationLoop {
     pub(crate) observer: MemberObserver,
     pub(crate) policy: HealthPolicy,
+    pub(crate) lost_data: LostDataMonitor,
     pub(crate) stall: watch::Receiver<StallStatus>,
     pub(crate) serving_peer: ServingPeerMonitor,
     pub(crate) cluster_poll: SharedClusterPoll,
@@ -50,6 +53,7 @@ impl ObservationLoop {
                     || WriterStatus { member: observation.member.name.clone(), ..WriterStatus::default() };
                 observation.writer = Some(self.writer.borrow().clone().unwrap_or_else(before_first_poll));
             }
+            observation.monitoring.lost_data = self.lost_data.status_for(&observation, self.observer.config());
             observation.write_stall = self.stall.borrow().current.clone();
             observation.monitoring.last_known_good =
                 latest_poll(&self.cluster_poll).map(|poll| poll.last_known_good).unwrap_or_default();
@@ -85,9 +89,9 @@ impl ObservationLoop {
     }
 }
 
-/// Logs `health.changed` if the health code or the healthy flag differs from `last`, and updates `last`.
+/// Logs `health.changed` if the health code, the healthy flag or the level differs from `last`, and updates `last`.
 fn log_health_change(last: &mut Option<MemberHealth>, current: MemberHealth) {
-    let summary = |health: &MemberHealth| (health.state.code(), health.healthy);
+    let summary = |health: &MemberHealth| (health.state.code(), health.healthy, summarize_health(&health.state).0);
     if last.as_ref().map(summary) != Some(summary(&current)) {
         let (level, reason) = summarize_health(&current.state);
         log::event(
@@ -105,11 +109,14 @@ fn summarize_health(state: &HealthState) -> (LogLevel, String) {
     let level = match state {
         // The supervisor's status is long and can advise a forced bootstrap. The supervisor logs its own reason.
         HealthState::ServerStopped(_) => return (LogLevel::Info, "mariadbd is not running".to_owned()),
+        HealthState::AwaitingRestore(RestoreWait::NotListed) => LogLevel::Info,
         HealthState::Inconsistent
+        | HealthState::AwaitingRestore(_)
         | HealthState::WsrepOff
         | HealthState::NilStateUuid
         | HealthState::NonPrimary(_)
         | HealthState::DiskFault(_)
+        | HealthState::Misconfigured(_)
         | HealthState::WritesStalled(_)
         | HealthState::AccessDenied => LogLevel::Error,
         HealthState::Disconnected

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use crate::causal_read::CausalReader;
 use crate::config::AgentConfig;
 use crate::http::credentials::BasicAuthCredentials;
+use crate::lost_data::LostDataMonitor;
 use crate::maintenance::MaintenanceManager;
 use crate::observation_loop::ObservationLoop;
 use crate::observer::MemberObserver;
@@ -38,6 +39,12 @@ pub(crate) fn start_threads(
     let own = snapshot.clone();
     let recent = move || own.borrow().clone().filter(|s: &Arc<ObservationSnapshot>| s.age() < MAX_OBSERVATION_AGE);
     let cluster_poll = cluster_poller::spawn_cluster_poller(member_config.clone(), policy, recent.clone())?;
+    let lost_data = LostDataMonitor::spawn(
+        member_config.clone(),
+        recent.clone(),
+        Arc::clone(&cluster_poll),
+        wake_observer.clone(),
+    )?;
     let serving_peer = ServingPeerMonitor::spawn(member_config.clone(), policy, recent, wake_observer.clone())?;
     let (writer, writer_channels) = WriterHandle::new();
     scheduled_events::spawn_event_reconciler(&member_config, writer.status.clone())?;
@@ -47,6 +54,7 @@ pub(crate) fn start_threads(
     let observation_loop = ObservationLoop {
         observer,
         policy,
+        lost_data,
         stall: stall.clone(),
         serving_peer: serving_peer.clone(),
         cluster_poll: Arc::clone(&cluster_poll),

@@ -173,6 +173,10 @@ fn describe_event(event: &str, details: &Value) -> String {
         "binlog.purged_unarchived" => {
             format!("purged unarchived binary logs before {}: {}", field("/before"), field("/reason"))
         }
+        "binlog.reader_disconnected" => {
+            format!("disconnected the replica {} in order to purge {}", field("/reader"), field("/file"))
+        }
+        "lost_data.accepted" => format!("an operator accepted the cluster's data, although {}", field("/reason")),
         "incident.saved" => format!("incident report saved in {}", field("/directory")),
         other => format!("{other} {}", truncated_json(details)),
     }

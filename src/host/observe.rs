@@ -21,6 +21,7 @@ use crate::state::bosh_delete_intent::BoshDeleteIntent;
 use crate::state::consistency_file::read_consistency_status;
 use crate::state::journal::Journal;
 use crate::state::out_of_rotation;
+use crate::state::server_marker::ServerMarker;
 use crate::state::state_store::StateStore;
 use crate::{log, sql};
 
@@ -52,8 +53,9 @@ pub fn observe_files_and_processes(
     let member_state = store.load_member_state();
     let process = find_mariadbd(&config.mariadb.defaults_file).map(|(_, process)| process);
     let (sql, mut wsrep) = sql;
-    // With a single writer, `read_only` follows the writer role, and is not a fault.
-    wsrep.iter_mut().for_each(|wsrep| wsrep.read_only &= !config.single_writer);
+    // With a single writer, `read_only` follows the writer role, and is not a fault. Nor is it before a restore.
+    let is_managed = config.single_writer || ServerMarker::awaiting_restore(&config.paths.run_dir).is_set();
+    wsrep.iter_mut().for_each(|wsrep| wsrep.read_only &= !is_managed);
     let offline_position = supervisor.status().map(|s| &s.offline_position);
     let position_status = determine_position_status(
         process.as_ref(),

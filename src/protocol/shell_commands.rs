@@ -9,6 +9,9 @@ pub const REJOIN_COMMAND: &str = "galera-ctl rejoin";
 /// The command that abandons a member's data, so that the member rejoins by SST.
 pub const ABANDON_DATA_COMMAND: &str = "galera-ctl rejoin --abandon-data";
 
+/// The command that shows what the backups have beyond the cluster's data, and how to continue without it.
+pub const ACCEPT_DATA_COMMAND: &str = "galera-ctl accept-data";
+
 /// The command that opens the SQL client on the local member.
 pub const SQL_CLIENT_COMMAND: &str = "galera-ctl sql";
 

@@ -78,8 +78,9 @@ All programs:
 "Supervisor: data and disk space":
   binlog.kept: The binlogs exceed `binlog.max_disk_percent`, but are kept because they are not archived yet.
   binlog.purge_failed: Old binlogs could not be deleted.
-  binlog.purged: The oldest binlogs were deleted to stay within `binlog.max_disk_percent`, or because the disk was about to fill.
+  binlog.purged: The oldest binlogs were deleted to stay within `binlog.max_disk_percent` or `binlog.expire_days`, or because the disk was about to fill.
   binlog.purged_unarchived: Unarchived binlogs were deleted because the disk was about to fill. You cannot restore to a point in time between the deleted binlogs and the next full backup.
+  binlog.reader_disconnected: A replica was disconnected, because it was behind while a reader kept a binlog from being deleted.
   data.abandoned: An operator told this member to abandon its data and rejoin.
   data.delete_failed: An abandoned data directory could not be deleted.
   data.quarantine_failed: The data directory could not be quarantined, so the member does not join.
@@ -124,6 +125,8 @@ Agent:
   eviction.prepared: A peer's supervisor reported that its server has crashed.
   health.changed: The member's health check result changed. The level is ERROR for faults such as lost quorum, inconsistent data or stalled writes. The level is WARN if `mariadbd` is running but unusable for another reason, and INFO for a normal start or stop.
   hook.spawn_failed: The `on-diagnosis` hooks could not be started.
+  lost_data.check_failed: The agent could not compare the cluster's data with the backup storage. It tries again.
+  lost_data.found: The backup storage has transactions that the cluster lacks, as after all disks were reverted to snapshots.
   maintenance.expired: Maintenance mode is still on, although its planned end time has passed.
   maintenance.file_quarantined: An unreadable maintenance file was quarantined and replaced.
   maintenance.off: Maintenance mode was turned off.

@@ -11,11 +11,13 @@ mod journal_monitor;
 pub mod journal_stats;
 mod memory_counters;
 mod port_probe;
+mod session_defaults;
 mod status_monitor;
 mod supervisor_poller;
 pub mod table_monitor;
 mod write_rate;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -34,12 +36,14 @@ use host::mariadbd::{error_log_size_bytes, read_error_log_from};
 use host::net::ports;
 use host::observe::{free_disk_bytes, observe_files_and_processes, try_poll_supervisor};
 use host::sql::SqlProberWithFallbackConnection;
-use host::state::backup_status_file;
+use host::sql::unsupported_tables::summarize_table_files;
 use host::state::journal::Journal;
+use host::state::{backup_status_file, unarchived_purge};
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::cluster_topology::Member;
 use protocol::types::crash_stats::CrashStats;
 use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe};
+use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use self::corrupt_tables::CorruptTables;
 use self::disk_probe::DiskWriteProbe;
@@ -141,11 +145,13 @@ impl MemberObserver {
             if let Ok(mut corrupt) = self.corrupt_tables.lock() {
                 observation.missing_tables.extend(corrupt.update(&self.config.mariadb.data_dir, &scan.corrupt_tables));
             }
+            observation.monitoring.missing_table_names = self.name_missing_tables(&observation);
             observation.monitoring.sst_failure =
                 scan.sst_failure.filter(|(_, at)| at.elapsed() < SST_FAILURE_PERIOD).map(|(failure, _)| failure);
             observation.monitoring.client_connections = self.count_clients(&observation);
             if let (Some(_), Ok(mut monitor)) = (&observation.wsrep, self.status_monitor.lock()) {
                 observation.monitoring.capacity = monitor.poll(&self.sql, server, started_at.elapsed());
+                observation.monitoring.broken_defaults = monitor.poll_defaults(&self.sql, server, started_at.elapsed());
             }
             if observation.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_synced()) {
                 observation.monitoring.unsupported_tables = self.table_monitor.poll(server);
@@ -212,6 +218,18 @@ impl MemberObserver {
         cached.1.clone()
     }
 
+    /// Has the server decode the file names of the missing tables.
+    fn name_missing_tables(&self, observation: &Observation) -> Option<TableCountWithExamples> {
+        if observation.missing_tables.is_empty() || observation.wsrep.is_none() {
+            return None;
+        }
+        // A `#` starts a partition suffix.
+        let tables = observation.missing_tables.iter().filter_map(|file| file.split('#').next());
+        let files: Vec<String> = tables.map(str::to_owned).collect::<BTreeSet<_>>().into_iter().collect();
+        let server = &self.config.mariadb;
+        self.sql.run_query(&server.socket, &server.admin_user, |sql| summarize_table_files(sql, files)).ok()
+    }
+
     /// Counts the client sessions, at most every 5 s and only in a primary component.
     fn count_clients(&self, observation: &Observation) -> Option<u64> {
         const COUNT_INTERVAL: Duration = Duration::from_secs(5);
@@ -268,6 +286,7 @@ impl MemberObserver {
             logdir_write_error: log.error,
             has_backup_job: backup_status_file::is_backup_job_deployed(),
             backup_status: backup_status_file::read_backup_status(&self.config.paths.run_dir),
+            unarchived_purge_age_secs: unarchived_purge::secs_since_purge(dir),
             ephemeral_free_bytes: ephemeral.into_iter().flatten().filter_map(free_disk_bytes).min(),
             swapped_bytes: observation.process.as_ref().and_then(|process| memory_counters::swapped_bytes(process.pid)),
             clock_unix_secs: Some(clock::unix_time_secs()),

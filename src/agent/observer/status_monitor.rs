@@ -1,4 +1,5 @@
-//! Periodically samples the local server's global status, and derives the member's [`Capacity`] from it.
+//! Periodically samples the local server's global status, and derives the member's [`Capacity`] from it. Also keeps
+//! the last reading of its session defaults.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -6,10 +7,12 @@ use std::time::{Duration, Instant};
 use host::config::MariaDbConfig;
 use host::sql::{SqlProberWithFallbackConnection, query_name_value_pairs};
 use mysql::Conn;
+use protocol::rules::session_defaults::BrokenDefault;
 use protocol::types::capacity::Capacity;
 
 use super::flow_control::FlowControlMeter;
 use super::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
+use super::session_defaults::query_broken_defaults;
 use super::write_rate::WriteRateMeter;
 
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
@@ -23,6 +26,7 @@ const STALE_AFTER: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub struct StatusMonitor {
     capacity: Capacity,
+    broken_defaults: Vec<BrokenDefault>,
     global_status: Arc<GlobalStatus>,
     write_rate_meter: WriteRateMeter,
     flow_control_meter: FlowControlMeter,
@@ -58,6 +62,22 @@ impl StatusMonitor {
             self.last_response_at = Some(Instant::now());
         }
         self.capacity.clone()
+    }
+
+    /// Returns the settings that break application sessions, under the same conditions as [`Self::poll`]. Each
+    /// observation reads them, so that a switchover sees a change at once.
+    pub fn poll_defaults(
+        &mut self,
+        prober: &SqlProberWithFallbackConnection,
+        server: &MariaDbConfig,
+        observation_elapsed: Duration,
+    ) -> Vec<BrokenDefault> {
+        if observation_elapsed < SLOW_OBSERVATION_THRESHOLD
+            && let Ok(broken) = prober.run_query(&server.socket, &server.admin_user, query_broken_defaults)
+        {
+            self.broken_defaults = broken;
+        }
+        self.broken_defaults.clone()
     }
 
     pub fn last_global_status(&self) -> Arc<GlobalStatus> {

@@ -4,6 +4,7 @@
 //! Each of these duties has its own thread, because both the repository and the server may hang.
 
 pub(crate) mod binlog_archive;
+mod contents;
 mod scheduler;
 mod segment_cache;
 
@@ -20,6 +21,7 @@ use protocol::backup_status::member_status::{
     BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
 };
 use protocol::backup_status::recovery_window::RecoveryWindow;
+use protocol::backup_status::repository_contents::RepositoryContents;
 use protocol::coordinator::is_synced;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
@@ -47,6 +49,7 @@ struct BackupDaemonState {
     /// Result of the last successful listing of the repository; `None` until there is one.
     backups: Option<Vec<StoredBackup>>,
     recovery_window: Option<RecoveryWindow>,
+    contents: Option<RepositoryContents>,
     /// Segments that this member has archived since the last poll of the repository.
     new_segments: Vec<BinlogSegment>,
     /// Whether the last archived segment has been deleted, so that archiving must resume from an earlier commit.
@@ -222,6 +225,7 @@ impl BackupDaemon<'_> {
             recovery_window: window
                 .filter(|_| backups.iter().any(|entry| ends_window(entry) && usable(entry)))
                 .cloned(),
+            contents: state.contents.clone(),
             is_local_repository: match &config.storage {
                 StorageConfig::Directory(dir) => self.context.member.paths.state_dir.starts_with(&dir.mounted_at),
                 _ => false,

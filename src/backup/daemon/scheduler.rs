@@ -15,6 +15,7 @@ use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::exit_codes::ProgramExit;
 
 use super::BackupDaemon;
+use super::contents::summarize_repository;
 use super::segment_cache::SegmentCache;
 use crate::config::CronSchedule;
 use crate::io_guards::{KillOnDropChild, command_killed_with_parent};
@@ -139,6 +140,8 @@ impl BackupDaemon<'_> {
         // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
         let listed = list_segments.then(|| repository.segment_inventory(None)).transpose()?;
         let inventory = repository.inventory_for_writing()?;
+        let segments = listed.as_ref().map_or(&cache.segments, |listed| &listed.segments);
+        self.lock_state().contents = Some(summarize_repository(&inventory, segments));
         // Files that fail authentication have their own report.
         self.lock_state().unusable_newest_backup = match inventory.backups_up_to_newest() {
             Err(error) if !inventory.unreadable.is_empty() => Some(BackupTaskFailure {

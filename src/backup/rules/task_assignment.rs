@@ -34,6 +34,7 @@ fn is_usable_source(observation: &Observation) -> bool {
     let state = observation.wsrep.as_ref().filter(|wsrep| wsrep.is_primary()).map(|wsrep| wsrep.local_state);
     matches!(state, Some(WsrepLocalState::Synced | WsrepLocalState::Donor | WsrepLocalState::Joined))
         && !has_write_impairment(observation)
+        && observation.monitoring.lost_data.restore_wait.is_none()
 }
 
 /// Selects the member to run `task`. In order of priority, it prefers a member that runs the `backup` job, is already

@@ -14,6 +14,7 @@ use host::program::startup_setup::{self, PathsToPrepare};
 use protocol::exit_codes::ProgramExit;
 
 use crate::arbitrator::config::ArbitratorConfig;
+use crate::ctl::accept_data::AcceptDataArgs;
 use crate::ctl::backup::BackupArgs;
 use crate::ctl::bootstrap::BootstrapArgs;
 use crate::ctl::check_data::CheckDataArgs;
@@ -162,6 +163,15 @@ enum CtlSubcommand {
         ("On mysql/1, copy the data of mysql/0", "galera-ctl repair --from mysql/0 --confirm-data-loss mysql/1"),
     ]))]
     Repair(RepairArgs),
+    /// Continue without the data that only the backups have
+    ///
+    /// Use this if an empty cluster is meant to start empty although it has backups, or to end the PossibleDataLoss
+    /// warning after disks were reverted. Without --confirm-data-loss, the command only shows what the cluster lacks.
+    #[command(after_help = examples(&[
+        ("Show what the cluster lacks", "galera-ctl accept-data"),
+        ("Continue without it", "galera-ctl accept-data --confirm-data-loss mariadb-galera"),
+    ]))]
+    AcceptData(AcceptDataArgs),
     /// Compare the rows of all members
     ///
     /// The check runs while the cluster serves writes, and changes no data. Its result appears in `galera-ctl status`.
@@ -208,7 +218,7 @@ fn help_template() -> String {
     let [everyday, recovery, rare] = HEADINGS;
     let heading_of = |name: &str| match name {
         "status" | "runbook" | "sql" | "switchover" | "maintenance" | "backup" => everyday,
-        "diagnose" | "bootstrap" | "rejoin" | "repair" | "check-data" | "events" | "report" => recovery,
+        "diagnose" | "bootstrap" | "rejoin" | "repair" | "accept-data" | "check-data" | "events" | "report" => recovery,
         _ => rare,
     };
     let all = CtlSubcommand::augment_subcommands(clap::Command::new("galera-ctl"));
@@ -263,6 +273,7 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::UpgradeCheck(format) => upgrade_check::run_upgrade_check(&config, format.json),
         CtlSubcommand::Rejoin(rejoin) => rejoin.run(&config),
         CtlSubcommand::Repair(args) => args.run(&config),
+        CtlSubcommand::AcceptData(args) => args.run(&config),
         CtlSubcommand::CheckData(args) => args.run(&config),
         CtlSubcommand::Report(args) => args.run(&config),
         CtlSubcommand::Events(args) => args.run(&config),

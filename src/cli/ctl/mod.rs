@@ -4,9 +4,10 @@
 //! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`journal_events`].
 //! - Investigate an incident: [`runbook`], [`report`].
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover`], [`rotation`]
-//!   (`member`), [`rolling`] (`restart`, `repair`).
+//!   (`member`), [`rolling`] (`restart`, `repair`), [`accept_data`].
 //! - Run another program: [`backup`], [`sql`].
 
+pub mod accept_data;
 pub mod backup;
 pub mod bootstrap;
 pub mod check_data;

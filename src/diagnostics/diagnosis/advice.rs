@@ -11,6 +11,7 @@ use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::primary_component::PrimaryComponents;
 use protocol::rules::restore::InterruptedRestore;
+use protocol::rules::session_defaults::BrokenDefault;
 use protocol::rules::start_decision::OperatorRequiredReason;
 use protocol::shell_commands::{
     ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, SQL_CLIENT_COMMAND, ShellCommand, errand_command,
@@ -180,6 +181,8 @@ pub enum AutomaticAction {
     FinishStatement,
     /// The agents keep trying to elect a writer.
     ElectWriter,
+    /// An empty cluster opens once the backup job has found the storage empty.
+    AwaitBackupListing,
     /// A writer that no proxy reaches hands over, or else leaves the cluster.
     ReplaceUnreachedWriter,
     /// A member that blocks the others leaves, and returns when it can apply writes.
@@ -232,6 +235,7 @@ impl AutomaticAction {
                 maintenance mode is on or a second member is unhealthy"
                     .into()
             }
+            AutomaticAction::AwaitBackupListing => super::restore_wait::AWAIT_LISTING_ACTION.into(),
             AutomaticAction::FinishJoin => "the join continues, and needs no operator".into(),
             AutomaticAction::RemoveStalledMember => "a member that blocks the others leaves the cluster if they can \
                 continue without it, and returns when it can apply writes"
@@ -336,6 +340,8 @@ pub enum OperatorStep {
     /// Run the bootstrap errand. Holds the member that it would bootstrap, which is reachable and so can run it.
     RunBootstrapErrand(String),
     FreeDiskSpace(DiskSpaceRemedy),
+    /// Undo the global settings with which this member breaks application sessions.
+    ResetDefaults(String, Vec<BrokenDefault>),
     EndDeadlock(DeadlockStep),
     /// Only objects without rows differ.
     RecreateObjects,
@@ -407,6 +413,13 @@ impl OperatorStep {
             OperatorStep::ForceBootstrap(member) => anywhere(&format!("{BOOTSTRAP_COMMAND} {member}")),
             OperatorStep::EndDeadlock(step) => vec![step.shell_command()],
             OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
+            OperatorStep::ResetDefaults(member, settings) => {
+                let assignments: Vec<String> = settings.iter().map(BrokenDefault::reset_assignment).collect();
+                on_each(
+                    std::slice::from_ref(member),
+                    &format!("{SQL_CLIENT_COMMAND} -e 'SET {}'", assignments.join(", ")),
+                )
+            }
             OperatorStep::RecreateObjects => anywhere(SQL_CLIENT_COMMAND),
             OperatorStep::Repair(direction) => direction.shell_commands(),
             OperatorStep::Standard(_, command) => command.map(anywhere).unwrap_or_default(),
@@ -485,6 +498,9 @@ impl fmt::Display for OperatorStep {
             }
             OperatorStep::EndDeadlock(step) => step.fmt(f),
             OperatorStep::FreeDiskSpace(remedy) => remedy.fmt(f),
+            OperatorStep::ResetDefaults(member, _) => {
+                write!(f, "{member}: undo the setting, also in additional_my_cnf if it is there. On its VM, run")
+            }
             OperatorStep::RecreateObjects => f.write_str(
                 "no table differs, so no SST is needed: drop each object with DROP ... IF EXISTS, and create it again",
             ),
@@ -548,7 +564,6 @@ pub enum ProhibitedAction {
     DeleteDataFiles,
     /// Bootstrapping manually, or sending SIGTERM to a `mariadbd` that is waiting for a primary component at startup.
     ManualBootstrapOrSigterm,
-    KillDdlSession,
     InterruptSst,
     ReplaceAccountSource,
 }
@@ -567,9 +582,6 @@ impl ProhibitedAction {
             ProhibitedAction::ManualBootstrapOrSigterm => {
                 "Bootstrap only with the errand or galera-ctl. Do not send SIGTERM: mariadbd ignores it while waiting, \
                  then obeys it in the middle of the recovery"
-            }
-            ProhibitedAction::KillDdlSession => {
-                "Do not kill a session that runs DDL, even if it waits: a member on which it fails is removed"
             }
             ProhibitedAction::ReplaceAccountSource => {
                 "Do not restart or replace a member that still has the accounts: it may hold the only copy"
@@ -628,6 +640,9 @@ fn steps_for_member(snapshot: &ClusterSnapshot, member: &MemberDiagnosis) -> Vec
         MemberFinding::AgentUnreachableJobsStopped => Some(OperatorStep::StartInstances(names.clone())),
         MemberFinding::AccessDenied | MemberFinding::AdminAccountMissing => {
             account_repair(snapshot).map(OperatorStep::Repair)
+        }
+        MemberFinding::SessionsCannotWrite(settings) => {
+            Some(OperatorStep::ResetDefaults(member.name.clone(), settings.clone()))
         }
         MemberFinding::TableMissing(_) => table_repair(snapshot).map(OperatorStep::Repair),
         finding => (finding.is_unsupervised() || waits_for_supervisor).then(|| OperatorStep::StartJobs(names.clone())),
@@ -757,7 +772,8 @@ pub(super) fn default_advice(finding: &ClusterFinding) -> OperatorAdvice {
             run("no Synced member is free of the conflict. Follow the runbook", "galera-ctl runbook ApplierDeadlock"),
             never("Do not kill or restart a member out of this order: the cluster could lose quorum"),
         ),
-        F::PrimaryNoUsableMember(_) => (Nothing, OperatorStep::DiagnoseAgain, no_bootstrap),
+        F::AwaitingRestore(reason) => return super::restore_wait::advise(reason),
+        F::PrimaryNoUsableMember(_) | F::WriterMisconfigured(_) => (Nothing, OperatorStep::DiagnoseAgain, no_bootstrap),
         F::PrimaryWithoutWriter(_) => (
             AutomaticAction::ElectWriter,
             run(

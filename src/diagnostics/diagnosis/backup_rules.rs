@@ -4,6 +4,7 @@ use protocol::backup_status::cluster_status::ClusterBackupStatus;
 use protocol::backup_status::member_status::{BackupTask, BackupTaskFailure};
 
 use super::cluster_snapshot::ClusterSnapshot;
+use super::restore_wait::find_restore_wait;
 use super::warning::ClusterWarning;
 use crate::backup_summary::members_with_unknown_backups;
 
@@ -11,20 +12,27 @@ use crate::backup_summary::members_with_unknown_backups;
 pub(super) fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let stopped = snapshot.member_names_where(|o| o.monitoring.host.is_backup_job_stopped());
     let stopped = (!stopped.is_empty()).then_some(ClusterWarning::BackupJobStopped(stopped));
+    let recorded = snapshot.observations.iter().find_map(|o| o.monitoring.lost_data.record.ahead.clone());
+    let recorded = recorded.map(ClusterWarning::BackupOfUnknownDataAhead);
+    let purged = snapshot.member_names_where(|o| o.monitoring.host.unarchived_purge_age_secs.is_some());
+    let purged = (!purged.is_empty()).then_some(ClusterWarning::UnarchivedBinlogsPurged(purged));
     let Some(status) = ClusterBackupStatus::from_observations(snapshot.observations.iter().copied()) else {
-        return stopped.into_iter().collect();
+        return [recorded, stopped, purged].into_iter().flatten().collect();
     };
     let failures = failures_of(&status, |task| !matches!(task, BackupTask::Authenticate | BackupTask::Prune));
     let broken_window = status.recovery_window().filter(|window| !window.breaks.is_empty());
     let is_local = status.members.iter().any(|(_, member)| member.is_local_repository);
+    // The diagnosis names the data that an empty cluster lacks, and nothing in it needs a backup.
+    let is_in_use = find_restore_wait(snapshot).is_none();
     let warnings = [
-        check_unknown_data(snapshot, &status),
+        recorded.or_else(|| is_in_use.then(|| check_unknown_data(snapshot, &status))?),
         stopped,
+        purged,
         broken_window.cloned().map(ClusterWarning::RecoveryWindowBroken),
-        check_verified_backup(snapshot, &status),
+        is_in_use.then(|| check_verified_backup(snapshot, &status)).flatten(),
         failures.map(ClusterWarning::BackupFailing),
         failures_of(&status, |task| task == BackupTask::Authenticate).map(ClusterWarning::BackupAuthenticationFailing),
-        check_archiving(&status),
+        is_in_use.then(|| check_archiving(&status)).flatten(),
         check_broken_tables(&status),
         failures_of(&status, |task| task == BackupTask::Prune).map(ClusterWarning::BackupCleanupFailing),
         is_local.then_some(ClusterWarning::BackupsOnLocalDisk),
@@ -50,7 +58,9 @@ fn check_unknown_data(snapshot: &ClusterSnapshot, status: &ClusterBackupStatus) 
         snapshot.primary_component().and_then(|primary| status.newest_backup_with_unknown_state_uuid(&primary.epochs));
     match unknown {
         Some(backup) => Some(ClusterWarning::BackupOfUnknownData(backup.name.clone())),
-        None => Some(ClusterWarning::BackupOfUnknownDataAhead(status.backup_ahead_of_cluster()?.name.clone())),
+        None => {
+            Some(ClusterWarning::BackupOfUnknownDataAhead(format!("backup {}", status.backup_ahead_of_cluster()?.name)))
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use protocol::format::format_names;
 use protocol::rules::bootstrap::HistoryDivergence;
+use protocol::types::lost_data::RestoreWait;
 
 use super::codes::ClusterCode;
 use super::member_differences::MemberDifferences;
@@ -43,6 +44,10 @@ pub enum ClusterFinding {
     PrimaryNoUsableMember(Vec<String>),
     /// A primary component exists, but has no writer. Names the member that holds the role without being open, if any.
     PrimaryWithoutWriter(Option<String>),
+    /// An empty cluster takes no clients, because it may have to be restored.
+    AwaitingRestore(RestoreWait),
+    /// New sessions cannot write on the named writer, which has not handed over its role.
+    WriterMisconfigured(String),
     /// A primary component has no writer, because each of its candidates differs. Names them.
     OnlyDifferingCandidates(Vec<String>),
     /// The named writer is in the primary component, but the proxies cannot connect to it.
@@ -219,6 +224,8 @@ impl ClusterFinding {
             Self::PrimaryNoUsableMember(_)
             | Self::PrimaryWithoutWriter(_)
             | Self::OnlyDifferingCandidates(_)
+            | Self::AwaitingRestore(_)
+            | Self::WriterMisconfigured(_)
             | Self::WriterUnreached(_) => ClusterCode::NoWriter,
             Self::PrimaryWritesStalled(_) => ClusterCode::WritesStalled,
             Self::AgentsUnreachable { .. } | Self::DegradedToOne(_) | Self::Degraded { .. } => ClusterCode::Degraded,
@@ -288,6 +295,10 @@ impl fmt::Display for ClusterFinding {
                 "the cluster has quorum, but no writer, because the data of {} is known to differ",
                 format_names(members)
             ),
+            ClusterFinding::AwaitingRestore(reason) => write!(f, "no member takes clients, because {reason}"),
+            ClusterFinding::WriterMisconfigured(writer) => {
+                write!(f, "new sessions cannot write on the writer, {writer}")
+            }
             ClusterFinding::WriterUnreached(writer) => {
                 write!(f, "the cluster has quorum, but new connections do not reach the writer, {writer}")
             }

@@ -25,13 +25,15 @@ type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
-const RULES: [ClusterRule; 28] = [
+const RULES: [ClusterRule; 30] = [
     check_no_agent_reachable,
     check_config_mismatch,
     check_split_brain,
     check_commits_missing,
     check_nil_state_uuid,
     super::applier_deadlock::check_applier_deadlock,
+    super::restore_wait::check_awaiting_restore,
+    check_writer_misconfigured,
     check_writer_unreached,
     check_no_writer,
     data_difference_rules::check_members_differ,
@@ -161,6 +163,15 @@ fn check_nil_state_uuid(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
     snapshot.primary_component()?;
     let nil = snapshot.primary_members().all(|(_, w)| w.cluster_state_uuid.is_none());
     nil.then(|| ClusterRuleMatch::new(ClusterFinding::NilStateUuid, snapshot.position_evidence()))
+}
+
+/// The role stays on such a member in maintenance mode, and if no other member is better.
+fn check_writer_misconfigured(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
+    let (writer, _) =
+        snapshot.primary_members().find(|(o, _)| o.is_writer() && !o.monitoring.broken_defaults.is_empty())?;
+    let finding = ClusterFinding::WriterMisconfigured(writer.member.name.clone());
+    let advice = advice_for_unhealthy_members(snapshot, &finding);
+    Some(ClusterRuleMatch::new(finding, snapshot.unhealthy_evidence()).with_advice(advice))
 }
 
 /// Matches if the proxies reach another member but not the one that holds the role, or if no member can connect to it.
@@ -333,9 +344,6 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, finding: &ClusterFin
     let prohibition = match finding {
         _ if account_repair(snapshot).is_some() => ProhibitedAction::ReplaceAccountSource,
         ClusterFinding::DegradedToOne(_) => defaults.prohibition,
-        _ if has(|member| member.write_stall().is_some_and(|stall| !stall.cause.is_disk())) => {
-            ProhibitedAction::KillDdlSession
-        }
         _ if has(|member| member.code() == MemberCode::DiskFull) => ProhibitedAction::DeleteDataFiles,
         _ if has(|member| matches!(member, MemberFinding::SstReceiving { is_sst: Some(true), .. })) => {
             ProhibitedAction::InterruptSst

@@ -137,7 +137,8 @@ impl<'a> ClusterSnapshot<'a> {
         let donors = self.member_names_with_finding(|finding| *finding == MemberFinding::Donor);
         self.primary_members().filter_map(move |(o, wsrep)| {
             let is_current = wsrep.is_synced() || donors.contains(&o.member.name);
-            (is_current && !wsrep.read_only && !wsrep.reject_queries && wsrep.wsrep_on).then_some(o)
+            let refuses_writes = wsrep.read_only || wsrep.reject_queries || !o.monitoring.broken_defaults.is_empty();
+            (is_current && !refuses_writes && wsrep.wsrep_on).then_some(o)
         })
     }
 

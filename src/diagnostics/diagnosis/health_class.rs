@@ -63,10 +63,12 @@ impl HealthClass {
     /// Returns the class of a primary component that commits nothing.
     pub(super) fn of_blocked_writes(advice: &OperatorAdvice) -> HealthClass {
         use AutomaticAction::{
-            ElectWriter, FinishJoin, FinishStatement, RemoveStalledMember, ReplaceUnreachedWriter, RestartDonors,
+            AwaitBackupListing, ElectWriter, FinishJoin, FinishStatement, RemoveStalledMember, ReplaceUnreachedWriter,
+            RestartDonors,
         };
         match advice.automatic_action {
-            ElectWriter
+            AwaitBackupListing
+            | ElectWriter
             | FinishJoin
             | FinishStatement
             | RemoveStalledMember

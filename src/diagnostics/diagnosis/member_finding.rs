@@ -6,11 +6,14 @@ use galera::sst_log::SstRole;
 use protocol::compatibility::UnknownFormat;
 use protocol::format::format_names;
 use protocol::rules::join::{JoinRefused, join_refusal_message};
+use protocol::rules::session_defaults::BrokenDefault;
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::fence::Fence;
 use protocol::types::observation::{SstProgress, TransferStall};
 use protocol::types::position_status::PositionStatus;
 use protocol::types::stall::{Removal, RemovalRefused, StallCause, WriteStall};
+use protocol::types::unsupported_tables::TableCountWithExamples;
+use terminal::escape_control_characters;
 
 use super::codes::MemberCode;
 
@@ -137,9 +140,10 @@ pub enum MemberFinding {
         recv_queue: u64,
     },
     RejectingQueries,
+    SessionsCannotWrite(Vec<BrokenDefault>),
     WritesStalled(WriteStall),
     /// The data files of the listed tables are missing.
-    TableMissing(Vec<String>),
+    TableMissing(TableCountWithExamples),
     ReadOnly,
     CausingFlowControl {
         /// Number of write-sets waiting to be applied.
@@ -252,6 +256,7 @@ impl MemberFinding {
             | Self::TlsFailure(_)
             | Self::ManuallyDesynced
             | Self::RejectingQueries
+            | Self::SessionsCannotWrite(_)
             | Self::ReadOnly => MemberCode::Misconfigured,
             Self::NonPrimary | Self::Disconnected => MemberCode::NonPrimary,
             Self::TooManyConnections { .. } => MemberCode::TooManyConnections,
@@ -292,10 +297,6 @@ impl MemberFinding {
                 | JoinRefused::ForkedHistory(_) => MemberCode::MemberDown,
             },
         }
-    }
-
-    pub(crate) fn write_stall(&self) -> Option<&WriteStall> {
-        if let Self::WritesStalled(stall) = self { Some(stall) } else { None }
     }
 
     /// Returns true if the finding says that the member's supervisor is not running and must be started first.
@@ -349,7 +350,7 @@ impl fmt::Display for MemberFinding {
             MemberFinding::Leaving => f.write_str("mariadbd is being stopped"),
             MemberFinding::Inconsistent { succeeded_alone, unsupervised, table, ddl_error } => {
                 let ddl = ddl_error.map(|error| format!("a DDL statement ({})", describe_ddl_error(error)));
-                let subject = ddl.or(table.as_ref().map(|table| format!("table {table}")));
+                let subject = ddl.or(table.as_ref().map(|table| format!("table {}", escape_control_characters(table))));
                 write_inconsistent_message(f, *succeeded_alone, *unsupervised, subject)
             }
             MemberFinding::InconsistentAfterFailedDdl { error, obstacle } => {
@@ -483,15 +484,18 @@ impl fmt::Display for MemberFinding {
                  WITH READ LOCK){}",
                 format_queue_suffix(*recv_queue)
             ),
+            MemberFinding::SessionsCannotWrite(settings) => {
+                let settings: Vec<String> = settings.iter().map(ToString::to_string).collect();
+                write!(f, "new sessions cannot write, because of its global settings: {}", settings.join("; "))
+            }
             MemberFinding::RejectingQueries => {
                 f.write_str("wsrep_reject_queries is set, so client queries are rejected")
             }
             MemberFinding::WritesStalled(stall) => write_stall_message(f, stall),
             MemberFinding::TableMissing(tables) => write!(
                 f,
-                "{}: the table's data file is missing or corrupt on this member. A write to the table can make it leave \
-                 the cluster as inconsistent",
-                format_names(tables)
+                "{tables}: the table's data file is missing or corrupt on this member. A write to the table can make it leave \
+                 the cluster as inconsistent"
             ),
             MemberFinding::ReadOnly => f.write_str("read_only is ON"),
             MemberFinding::CausingFlowControl { recv_queue, disk_write_ms } => {

@@ -140,6 +140,7 @@ impl MemberRemedy {
                 "unless the setting is still needed, run on its VM",
                 "galera-ctl sql -e 'SET GLOBAL wsrep_reject_queries = NONE'",
             ),
+            F::SessionsCannotWrite(_) => check("undo the settings"),
             F::ReadOnly => run(
                 "unless the setting is still needed, run on its VM",
                 "galera-ctl sql -e 'SET GLOBAL read_only = OFF'",

@@ -15,6 +15,7 @@ use protocol::types::observation::{
     Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult, TransferStall,
 };
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use super::cluster_snapshot::{
     ClusterSnapshot, ServerState, datadir_full_or_write_fault, gcomm_uuid, latest_error_log_line,
@@ -320,7 +321,10 @@ fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep:
     } else if let SqlProbe::Open { latency_ms: latency_ms @ HANGING_LOGIN_MS.. } = observation.sql {
         MemberFinding::LoginsHang(latency_ms / 1000)
     } else if !observation.missing_tables.is_empty() {
-        MemberFinding::TableMissing(observation.missing_tables.clone())
+        let file_names = || TableCountWithExamples::from_names(observation.missing_tables.clone());
+        MemberFinding::TableMissing(observation.monitoring.missing_table_names.clone().unwrap_or_else(file_names))
+    } else if !observation.monitoring.broken_defaults.is_empty() {
+        MemberFinding::SessionsCannotWrite(observation.monitoring.broken_defaults.clone())
     } else if wsrep.read_only {
         MemberFinding::ReadOnly
     } else if is_causing_flow_control(snapshot, wsrep) {

@@ -14,6 +14,7 @@
 //! | `cluster_snapshot` | Facts derived from all observations |
 //! | `member_rules`, `cluster_rules`, `no_primary_rules`, `rule_match` | Rules that choose the findings |
 //! | `data_difference_rules`, `applier_deadlock`, `stall_rules` | Rules for differing members and stalled writes |
+//! | `restore_wait` | The rule and the advice for an empty cluster that takes no clients |
 //! | `warning_rules`, `risk_rules`, `backup_rules` | Rules that raise warnings |
 //! | [`advice`], `maintenance` | Operator advice, and how maintenance mode changes it |
 //! | `member_remedy`, [`deadlock_step`], `disk_space_remedy`, `repair_direction` | Steps of that advice |
@@ -43,6 +44,7 @@ mod member_remedy;
 mod member_rules;
 mod no_primary_rules;
 mod repair_direction;
+mod restore_wait;
 mod risk_rules;
 mod rule_match;
 pub(crate) mod second_poll;

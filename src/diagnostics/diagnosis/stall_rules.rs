@@ -93,7 +93,7 @@ fn advise(snapshot: &ClusterSnapshot, cause: &WriteStallCause) -> OperatorAdvice
         }
         (WriteStallCause::DiskFull(_), Some(action)) => (action, ProhibitedAction::DeleteDataFiles),
         (WriteStallCause::CatchUp(_), _) => (AutomaticAction::FinishJoin, defaults.prohibition),
-        (_, Some(action)) => (action, ProhibitedAction::KillDdlSession),
+        (_, Some(action)) => (action, defaults.prohibition),
         (_, None) => (defaults.automatic_action.clone(), defaults.prohibition),
     };
     OperatorAdvice { automatic_action, steps, prohibition, ..defaults }

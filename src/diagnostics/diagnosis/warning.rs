@@ -5,7 +5,7 @@ use std::fmt;
 use protocol::backup_status::member_status::{BackupTaskFailure, BinlogArchiveState};
 use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
-use protocol::shell_commands::{REJOIN_COMMAND, errand_command};
+use protocol::shell_commands::{ACCEPT_DATA_COMMAND, REJOIN_COMMAND, errand_command};
 use protocol::types::crash_stats::CrashStats;
 use protocol::types::datadir::DDL_ERROR_INFIX;
 use protocol::types::disk_usage::DiskSpace;
@@ -100,7 +100,7 @@ pub enum ClusterWarning {
     EpochHistoryMismatch(String, String),
     /// The named backup contains data that this cluster never had.
     BackupOfUnknownData(String),
-    /// The named backup has the cluster's state UUID but is ahead of every member.
+    /// Describes a backup or binlog archive that has the cluster's state UUID, but is or was ahead of every member.
     BackupOfUnknownDataAhead(String),
     AzUnreachable(String),
     /// Members that are unreachable from this VM, each with the peer that relayed its observation.
@@ -119,6 +119,7 @@ pub enum ClusterWarning {
     /// state.
     BinlogArchivingBehind(u64, Vec<(String, BinlogArchiveState)>),
     BackupJobStopped(Vec<String>),
+    UnarchivedBinlogsPurged(Vec<String>),
     RecoveryWindowBroken(RecoveryWindow),
     BackupHasBrokenTables {
         backup: String,
@@ -208,7 +209,9 @@ impl ClusterWarning {
             }
             Self::AzUnreachable(_) => WarningCode::AzUnreachable,
             Self::ObserverPartitioned(_) | Self::PeerLinksDown(_) | Self::EvictedMembers => WarningCode::NetworkFault,
-            Self::NoVerifiedBackup(..) | Self::RecoveryWindowBroken(_) => WarningCode::BackupNeeded,
+            Self::NoVerifiedBackup(..) | Self::RecoveryWindowBroken(_) | Self::UnarchivedBinlogsPurged(_) => {
+                WarningCode::BackupNeeded
+            }
             Self::BackupFailing(..) | Self::BinlogArchivingBehind(..) | Self::BackupJobStopped(_) => {
                 WarningCode::BackupFailing
             }
@@ -390,12 +393,14 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::BackupOfUnknownData(name) => write!(
                 f,
                 "backup {name} contains data that this cluster never had. If all disks were lost, this cluster was \
-                 bootstrapped EMPTY: keep clients away, and see `galera-ctl runbook disaster-recovery`"
+                 bootstrapped EMPTY: keep clients away, and see `galera-ctl runbook disaster-recovery`. If the data is \
+                 right, run `{ACCEPT_DATA_COMMAND}`"
             ),
             ClusterWarning::BackupOfUnknownDataAhead(name) => write!(
                 f,
-                "backup {name} has transactions that this cluster lacks. If disks were reverted to snapshots, this \
-                 cluster serves OLD data: keep clients away, and see `galera-ctl runbook disaster-recovery`"
+                "{name} has transactions that this cluster lacks. If disks were reverted to snapshots, this \
+                 cluster serves OLD data: keep clients away, and see `galera-ctl runbook PossibleDataLoss`. If the \
+                 data is right, run `{ACCEPT_DATA_COMMAND}`"
             ),
             ClusterWarning::AzUnreachable(zone) => {
                 write!(f, "all unreachable members are in availability zone {zone}")
@@ -435,6 +440,12 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::BackupJobStopped(members) => {
                 write!(f, "the backup job is not running on {}: run `monit start backup` there", format_names(members))
             }
+            ClusterWarning::UnarchivedBinlogsPurged(members) => write!(
+                f,
+                "{} purged unarchived binary logs, because the disk was about to fill. Unless another member still has \
+                 them, the recovery window has a gap, and later commits cannot be restored until a new backup is taken",
+                format_names(members)
+            ),
             ClusterWarning::RecoveryWindowBroken(window) => write!(
                 f,
                 "commits after {} UTC cannot be restored until a new backup is taken: {}",
@@ -445,7 +456,7 @@ impl fmt::Display for ClusterWarning {
                 f,
                 "backup {backup} is verified, except for tables that were already unreadable in the cluster: {}. \
                  Repair or drop them",
-                format_first_names(tables)
+                terminal::escape_control_characters(&format_first_names(tables))
             ),
             ClusterWarning::BackupsOnLocalDisk => f.write_str(
                 "backups are stored on the members' own disks, and are lost with them. Use object storage or a share",

@@ -35,8 +35,8 @@ paths:
         "200":
           description: >
             The member can take clients. The code is normally `synced`. A member with the code `out-of-rotation`,
-            `writes-stalled` or `disk-fault` passes only as a last resort, if no unimpaired member is serving.
-          content: {text/plain: {schema: {type: string, pattern: "^(synced|out-of-rotation|writes-stalled|disk-fault)(: .+)?$"}}}
+            `writes-stalled`, `disk-fault` or `misconfigured` passes only as a last resort, if no unimpaired member is serving.
+          content: {text/plain: {schema: {type: string, pattern: "^(synced|out-of-rotation|writes-stalled|disk-fault|misconfigured)(: .+)?$"}}}
         "503":
           description: The member cannot take clients. The health code gives the reason
           content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}

@@ -40,7 +40,8 @@ const ER_CON_COUNT_ERROR: u16 = 1040;
 const SESSION_SETTINGS: &str = "SET NAMES utf8mb4, SESSION sql_mode = 0, wsrep_sync_wait = 0, autocommit = 1, \
     completion_type = 0, tx_isolation = 'REPEATABLE-READ', tx_read_only = 0, sql_safe_updates = 0, sql_big_selects = 1, \
     sql_select_limit = 18446744073709551615, sql_quote_show_create = 1, max_statement_time = 0, wait_timeout = 86400, \
-    idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0, idle_write_transaction_timeout = 0";
+    idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0, idle_write_transaction_timeout = 0, \
+    max_session_mem_used = 9223372036854775807";
 
 /// A text column with client-controlled content, decoded lossily. MariaDB's UTF-8 allows surrogates, and the `mysql`
 /// crate panics when it converts those to a `String`.

@@ -28,6 +28,11 @@ impl ServerMarker {
         ServerMarker(run_dir.join("writer"))
     }
 
+    /// Set while the server may be read-only because the cluster [awaits a restore](protocol::rules::lost_data).
+    pub fn awaiting_restore(run_dir: &Path) -> ServerMarker {
+        ServerMarker(run_dir.join("awaiting-restore"))
+    }
+
     /// Returns whether the marker names a running process. A marker that cannot be read counts as set.
     pub fn is_set(&self) -> bool {
         match std::fs::read_to_string(&self.0) {

@@ -20,6 +20,8 @@ pub struct ClusterBackupStatus<'a> {
     max_synced_seqno: Option<u64>,
     /// Candidates for the cluster's current state UUID; see [`current_state_uuid_candidates`].
     state_uuids: Vec<Uuid>,
+    /// Seconds since an operator last accepted the cluster's data.
+    accepted_secs_ago: Option<u64>,
 }
 
 impl<'a> ClusterBackupStatus<'a> {
@@ -42,10 +44,16 @@ impl<'a> ClusterBackupStatus<'a> {
             .filter(|observation| observation.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_synced()));
         let max_synced_seqno =
             synced.filter_map(|observation| Some(observation.position_status.position()?.seqno())).max();
+        let secs_since_acceptance = |observation: &Observation| {
+            let accepted_at = observation.monitoring.lost_data.record.accepted_at?;
+            Some(observation.monitoring.host.clock_unix_secs?.saturating_sub(accepted_at.0 / 1000))
+        };
+        let accepted_secs_ago = observations.clone().filter_map(secs_since_acceptance).min();
         (!members.is_empty()).then_some(ClusterBackupStatus {
             members,
             primary_position,
             max_synced_seqno,
+            accepted_secs_ago,
             state_uuids: current_state_uuid_candidates(observations),
         })
     }
@@ -96,6 +104,12 @@ impl<'a> ClusterBackupStatus<'a> {
         !self.state_uuids.is_empty() && !self.state_uuids.contains(&backup.position.state_uuid())
     }
 
+    /// Returns whether an operator has accepted the cluster's data since the backup was taken.
+    fn is_given_up(&self, backup: &BackupSummary) -> bool {
+        // Each of the ages is up to two seconds old.
+        self.accepted_secs_ago.is_some_and(|secs| backup.age_secs.saturating_add(2) >= secs)
+    }
+
     /// Returns the newest backup whose state UUID appears nowhere in `epoch_history`, unless an operator has restored a
     /// backup. After the loss of all disks the members bootstrap an empty cluster, and such a backup is the only
     /// evidence of the lost data.
@@ -104,7 +118,10 @@ impl<'a> ClusterBackupStatus<'a> {
         let unknown = |backup: &BackupSummary| {
             epochs.iter().all(|epoch| epoch.restore.is_none() && epoch.state_uuid != backup.position.state_uuid())
         };
-        self.newest_matching(|backup| self.has_foreign_state_uuid(backup) && unknown(backup)).map(|(_, backup)| backup)
+        self.newest_matching(|backup| {
+            self.has_foreign_state_uuid(backup) && unknown(backup) && !self.is_given_up(backup)
+        })
+        .map(|(_, backup)| backup)
     }
 
     /// Returns the newest backup that has the cluster's state UUID but a higher seqno than every Synced member.
@@ -119,6 +136,7 @@ impl<'a> ClusterBackupStatus<'a> {
         self.newest_matching(|backup| {
             backup.age_secs >= MIN_AGE_SECS
                 && !self.has_foreign_state_uuid(backup)
+                && !self.is_given_up(backup)
                 && backup.position.seqno() > synced_at
         })
         .map(|(_, backup)| backup)

@@ -7,6 +7,7 @@ use galera::timestamp::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::recovery_window::RecoveryWindow;
+use super::repository_contents::RepositoryContents;
 use crate::compatibility::or_default;
 
 /// Status of the `backup` job on one member. Ages are measured with that member's clock.
@@ -27,6 +28,9 @@ pub struct MemberBackupStatus {
     /// The repository's recovery window as this member last listed it; `None` without a usable backup.
     #[serde(deserialize_with = "or_default")]
     pub recovery_window: Option<RecoveryWindow>,
+    /// `None` until the daemon has listed the repository.
+    #[serde(deserialize_with = "or_default")]
+    pub contents: Option<RepositoryContents>,
     /// Whether the repository is on this member's own disk.
     pub is_local_repository: bool,
     /// Tasks that failed on this member and have not succeeded on any member since.

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
+use super::session_defaults::BrokenDefault;
 use crate::timers::{IMPAIRMENT_DELAY, TMPDIR_IMPAIRMENT_DELAY};
+use crate::types::lost_data::RestoreWait;
 use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult};
 use crate::types::stall::{StallCause, WriteStall};
 
@@ -62,6 +64,10 @@ pub enum HealthState {
     ReadOnly,
     /// `wsrep_reject_queries` is set.
     RejectingQueries,
+    /// See [`lost_data`](super::lost_data).
+    AwaitingRestore(RestoreWait),
+    /// See [`session_defaults`](super::session_defaults).
+    Misconfigured(BrokenDefault),
     WritesStalled(Box<WriteStall>),
     /// Writes to the data directory or the temporary directory hang or fail.
     DiskFault(String),
@@ -92,7 +98,7 @@ pub enum HealthState {
 impl HealthState {
     /// Returns true if writes hang or fail although Galera reports a healthy node.
     pub fn is_write_impaired(&self) -> bool {
-        matches!(self, HealthState::WritesStalled(_) | HealthState::DiskFault(_))
+        matches!(self, HealthState::WritesStalled(_) | HealthState::DiskFault(_) | HealthState::Misconfigured(_))
     }
 
     /// Returns the short, stable code that health endpoints report for this state.
@@ -115,6 +121,8 @@ impl HealthState {
             HealthState::NilStateUuid => "nil-state-uuid",
             HealthState::ReadOnly => "read-only",
             HealthState::RejectingQueries => "rejecting",
+            HealthState::AwaitingRestore(_) => "awaiting-restore",
+            HealthState::Misconfigured(_) => "misconfigured",
             HealthState::WritesStalled(_) => "writes-stalled",
             HealthState::DiskFault(_) => "disk-fault",
             HealthState::Unresponsive => "hung",
@@ -168,6 +176,8 @@ impl fmt::Display for HealthState {
             }
             HealthState::RejectingQueries => "wsrep_reject_queries is set: statements are refused (error 1047)",
             HealthState::ReadOnly => "read_only is ON",
+            HealthState::AwaitingRestore(reason) => return write!(f, "{reason}; run `galera-ctl status`"),
+            HealthState::Misconfigured(setting) => return write!(f, "new sessions cannot write: {setting}"),
             HealthState::WritesStalled(stall) => {
                 return write!(f, "writes have been stalled for {} s: {}", stall.stalled_secs, stall.cause);
             }
@@ -286,10 +296,19 @@ fn health_state(observation: &Observation, policy: HealthPolicy) -> HealthState 
         (WsrepClusterStatus::NonPrimary, WsrepLocalState::Joining) => HealthState::JoiningNonPrimary,
         (WsrepClusterStatus::NonPrimary, _) => HealthState::NonPrimary(wsrep.cluster_size),
         (_, WsrepLocalState::Joining) => HealthState::Joining,
+        (_, WsrepLocalState::Joined | WsrepLocalState::Donor | WsrepLocalState::Synced)
+            if let Some(reason) = &observation.monitoring.lost_data.restore_wait =>
+        {
+            HealthState::AwaitingRestore(reason.clone())
+        }
         (_, WsrepLocalState::Joined) => HealthState::Joined,
         (_, WsrepLocalState::Donor) if !policy.available_when_donor => HealthState::Donor,
         (_, WsrepLocalState::Synced | WsrepLocalState::Donor) => match serving_state(wsrep, &observation.sql, policy) {
-            serving_state @ HealthState::Serving { .. } => write_impairment(observation).unwrap_or(serving_state),
+            serving_state @ HealthState::Serving { .. } => {
+                let misconfigured =
+                    || observation.monitoring.broken_defaults.first().cloned().map(HealthState::Misconfigured);
+                write_impairment(observation).or_else(misconfigured).unwrap_or(serving_state)
+            }
             // These states take precedence over a write impairment, because the last-member fallback must not apply to
             // them.
             unhealthy => unhealthy,
@@ -502,6 +521,9 @@ mod tests {
             (o.monitoring.host.datadir_write_error, o.monitoring.host.datadir_write_error_secs) =
                 (Some("/store: hangs".into()), 31);
         });
+        let broken = BrokenDefault { variable: "tx_read_only".into(), value: "1".into() };
+        let waiting =
+            |state| live(Primary, state).with(|o| o.monitoring.lost_data.restore_wait = Some(RestoreWait::NotListed));
         let strict = HealthPolicy { available_when_donor: false, available_when_read_only: false };
         let lenient = HealthPolicy { available_when_donor: true, available_when_read_only: true };
         for (observation, policy, expected) in [
@@ -518,6 +540,10 @@ mod tests {
             (live(Primary, Initialized).with_wsrep(|w| w.wsrep_on = false), lenient, "wsrep-disabled"),
             (live(Primary, Synced).with_phase(SupervisorPhase::Stopping), lenient, "leaving"),
             (live(Primary, Synced).with_wsrep(|w| w.reject_queries = true), lenient, "rejecting"),
+            (live(Primary, Synced).with(|o| o.monitoring.broken_defaults = vec![broken]), lenient, "misconfigured"),
+            (waiting(Synced), lenient, "awaiting-restore"),
+            (waiting(Donor), lenient, "awaiting-restore"),
+            (waiting(Synced).with(|o| o.out_of_rotation = true), lenient, "awaiting-restore"),
             (read_only.clone(), strict, "read-only"),
             (read_only, lenient, "synced"),
             (nil, lenient, "nil-state-uuid"),

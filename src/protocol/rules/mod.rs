@@ -20,11 +20,13 @@
 //! - [`failed_ddl`]: when members that Galera has all removed can still be bootstrapped and joined.
 //! - [`force_advice`], [`primary_origin`]: forced and manual bootstraps.
 //! - [`restore`]: whether the cluster may be restored from a backup, and the epoch that this starts.
+//! - [`lost_data`], [`last_backup`]: whether the backups have data that the cluster lacks, and whether a disk with
+//!   backups may be deleted.
 //! - [`donor_selection`]: which members can donate a state transfer.
 //! - [`eviction`]: whether a crashed server can be removed from the view without waiting for Galera's timeout.
 //! - [`arbitrator`]: when `garbd` starts and stops.
 //!
-//! Rules for client traffic: [`health`], [`switchover`].
+//! Rules for client traffic: [`health`], [`session_defaults`], [`switchover`].
 //!
 //! Members whose data differs: [`commit_proof`], [`data_rank`], [`repair`].
 //!
@@ -48,6 +50,7 @@ pub mod join;
 pub mod last_backup;
 pub mod leave;
 pub mod leave_with_unreadable_config;
+pub mod lost_data;
 pub mod missing_commits;
 pub mod pc_recovery;
 pub mod position;
@@ -56,6 +59,7 @@ pub mod primary_origin;
 pub mod repair;
 pub mod restore;
 pub mod rolling_work;
+pub mod session_defaults;
 pub mod stall;
 pub mod start_decision;
 pub mod switchover;

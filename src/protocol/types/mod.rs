@@ -4,8 +4,8 @@
 //! - Requests to the supervisor: [`control`].
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`server_process`],
-//!   [`disk_usage`], [`crash_stats`], [`unsupported_tables`], [`consistency`], [`capacity`], [`journal_stats`] and
-//!   [`arbitrator`].
+//!   [`disk_usage`], [`crash_stats`], [`unsupported_tables`], [`consistency`], [`capacity`], [`journal_stats`],
+//!   [`lost_data`] and [`arbitrator`].
 
 pub mod arbitrator;
 pub mod auto_recovery_property;
@@ -20,6 +20,7 @@ pub mod epoch;
 pub mod fence;
 pub mod journal_stats;
 pub mod last_known_good;
+pub mod lost_data;
 pub mod maintenance;
 pub mod observation;
 pub mod position_status;

@@ -1,18 +1,20 @@
 //! BOSH `post-deploy` hook: checks that the whole cluster is healthy. BOSH runs it on all instances at once.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use diagnostics::diagnosis::diagnose;
+use diagnostics::diagnosis::{ClusterFinding, diagnose};
 use diagnostics::member_table;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
+use host::state::backup_status_file::is_backup_job_deployed;
 use host::{log, observe, print_line};
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::leave::PeersByAvailability;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::errand_command;
+use protocol::types::lost_data::RestoreWait;
 use protocol::types::observation::PeerStatus;
 
 use super::{ClusterJoinProgressTracker, POLL_INTERVAL, ThrottledWaitLogger};
@@ -38,6 +40,7 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
         if is_serving && peer_summary.all_serving_or_left() {
             verify_cluster(config, &client, &peers)?;
             print_line!("{} {} is serving; {peer_summary}", log::now_rfc3339(), config.instance);
+            report_restore_wait(config, &client);
             return Ok(ProgramExit::Done);
         }
         progress.on_poll(peers.iter().filter_map(PeerStatus::observation));
@@ -67,6 +70,21 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
         }
         let own_state = if is_serving { "" } else { "this member is not serving; " };
         logger.log_throttled(&config.instance, format!("waiting: {own_state}{peer_summary}"));
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Gives a new cluster time to list its backup storage, and reports if it still takes no clients. The deploy succeeds
+/// either way, because a restore needs the deployed cluster.
+fn report_restore_wait(config: &MemberConfig, client: &AgentClient) {
+    const LISTING_TIMEOUT: Duration = Duration::from_secs(60);
+    let (started_at, members) = (Instant::now(), config.cluster.members.iter().collect::<Vec<_>>());
+    while is_backup_job_deployed() {
+        let finding = diagnose(&config.cluster, &client.poll_members(&members)).finding;
+        let ClusterFinding::AwaitingRestore(reason) = &finding else { return };
+        if *reason != RestoreWait::NotListed || started_at.elapsed() >= LISTING_TIMEOUT {
+            return print_line!("{} {finding}. Run `galera-ctl status`", log::now_rfc3339());
+        }
         std::thread::sleep(POLL_INTERVAL);
     }
 }

@@ -93,7 +93,7 @@ fn caution_names_the_worst_mistake_in_the_situation() {
     let full = down_member(2, 9).with(|o| o.monitoring.host.free_bytes = Some(0));
     let rows = [
         (beside(denies), "Do not restart or replace a member that still has the accounts"),
-        (beside(primary_of_three(2).with(|o| o.write_stall = Some(stall))), "Do not kill a session that runs DDL"),
+        (beside(primary_of_three(2).with(|o| o.write_stall = Some(stall))), "Do not bootstrap"),
         (two_primaries_and(reachable(full.clone())), "Do not delete files"),
         (all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), full]), "Do not stop the last member"),
     ];

@@ -4,6 +4,7 @@ use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, TransactionId};
 use protocol::backup_status::member_status::{BackupSummary, BackupTask, BackupTaskFailure, MemberBackupStatus};
 use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
+use protocol::types::lost_data::RestoreWait;
 
 use super::*;
 use crate::backup_summary::{backup_summary_before_abandon, render_backup_line};
@@ -192,5 +193,55 @@ fn restore_advice_stops_at_a_break() {
             window_of(status).breaks.extend(window_break.clone());
         }));
         assert!(advice.ends_with(&format!("restore {BACKUP}{target}`")), "{advice}");
+    });
+}
+
+#[test]
+fn empty_cluster_that_awaits_a_restore_is_down_and_names_both_ways_out() {
+    let waiting =
+        |reason: &RestoreWait| {
+            all_reachable([0, 1, 2].map(|index| {
+                primary_of_three(index).with(|o| o.monitoring.lost_data.restore_wait = Some(reason.clone()))
+            }))
+        };
+    let rows = [
+        (RestoreWait::OtherData(BACKUP.into()), 12, BACKUP, "galera-ctl backup restore"),
+        (RestoreWait::UnidentifiedBackups, 12, "fail authentication", "authentication.old_keys"),
+        (RestoreWait::StorageFails("S3 returned 403".into()), 12, "S3 returned 403", "galera-ctl backup list"),
+        (RestoreWait::NotListed, 11, "has not listed the storage", "galera-ctl backup list"),
+    ];
+    check_all_rows(rows, |(reason, exit_code, cause, step)| {
+        let peers = waiting(&reason);
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert_eq!((diagnosis.code, diagnosis.class.exit_code()), (ClusterCode::NoWriter, exit_code));
+        assert!(diagnosis.finding.to_string().contains(cause), "{diagnosis}");
+        let steps = diagnosis.advice.first_steps_text();
+        assert!(steps.contains(step) && steps.contains("galera-ctl accept-data"), "{steps}");
+        assert_fits_terminal(&diagnosis, &peers);
+    });
+}
+
+#[test]
+fn recorded_losses_are_reported_even_while_the_backup_job_is_stopped() {
+    let member = primary_of_three(0).with(|o| {
+        o.monitoring.lost_data.record.ahead = Some(format!("backup {BACKUP}"));
+        (o.monitoring.host.has_backup_job, o.monitoring.host.unarchived_purge_age_secs) = (true, Some(5));
+    });
+    let peers = [reachable(member), with_stopped_backup_job(1), with_stopped_backup_job(2)];
+    let codes: Vec<_> = diagnose(&cluster_of_size(3), &peers).warnings.iter().map(ClusterWarning::code).collect();
+    assert_eq!(codes, [WarningCode::PossibleDataLoss, WarningCode::BackupFailing, WarningCode::BackupNeeded]);
+}
+
+#[test]
+fn acceptance_ends_the_warning_about_older_backups_only() {
+    check_all_rows([(None, true), (Some(1000), false), (Some(2000), true)], |(accepted_secs_ago, warns)| {
+        let member = primary_of_three(0).with(|o| {
+            o.monitoring.host.clock_unix_secs = Some(9000);
+            o.monitoring.lost_data.record.accepted_at = accepted_secs_ago.map(|secs| Timestamp((9000 - secs) * 1000));
+        });
+        let ahead = with_backup_job(member, |status| status.backups[0].position = position_at(50));
+        let peers = [ahead, reachable(primary_of_three(1)), reachable(primary_of_three(2))];
+        let warnings = diagnose(&cluster_of_size(3), &peers).warnings;
+        assert_eq!(warnings.iter().any(|warning| warning.code() == WarningCode::PossibleDataLoss), warns);
     });
 }

@@ -539,3 +539,28 @@ fn ddl_error_is_explained_if_it_can_occur_on_some_members_only() {
 fn member_that_was_removed_like_all_reachable_ones_needs_no_operator() {
     assert!(!needs_operator(&MemberFinding::InconsistentLikeAllReachable { error: None }));
 }
+
+#[test]
+fn member_whose_sessions_cannot_write_is_misconfigured_and_as_the_writer_an_outage() {
+    use protocol::rules::session_defaults::BrokenDefault;
+    use protocol::types::writer::{WriterPhase, WriterStatus};
+    let member = |index: u32, writer: u32| {
+        let status = WriterStatus {
+            member: format!("mysql/{index}"),
+            phase: if index == writer { WriterPhase::Open } else { WriterPhase::Closed },
+            holder: Some(format!("mysql/{writer}")),
+            ..WriterStatus::default()
+        };
+        let broken = (index == 2).then(|| BrokenDefault { variable: "tx_read_only".into(), value: "1".into() });
+        primary_of_three(index)
+            .with(|o| (o.writer, o.monitoring.broken_defaults) = (Some(status), Vec::from_iter(broken)))
+    };
+    check_all_rows([(0, ClusterCode::Degraded, 10), (2, ClusterCode::NoWriter, 12)], |(writer, code, exit_code)| {
+        let peers = all_reachable([0, 1, 2].map(|index| member(index, writer)));
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert_eq!((diagnosis.code, diagnosis.class.exit_code()), (code, exit_code));
+        assert_eq!(diagnosis.members[2].code, MemberCode::Misconfigured);
+        assert!(diagnosis.advice.first_steps_text().contains("'SET GLOBAL tx_read_only = DEFAULT'"), "{diagnosis}");
+        assert_fits_terminal(&diagnosis, &peers);
+    });
+}

@@ -532,6 +532,8 @@ pub struct HostStatus {
     /// Status of the `backup` job; `None` if it is stopped or not deployed.
     #[serde(deserialize_with = "or_default")]
     pub backup_status: Option<Box<MemberBackupStatus>>,
+    /// Seconds since the member purged unarchived binary logs; `None` if the archive has caught up since.
+    pub unarchived_purge_age_secs: Option<u64>,
     /// Free bytes for temporary files or for logs, whichever is smaller.
     pub ephemeral_free_bytes: Option<u64>,
     /// Bytes of `mariadbd`'s memory that are swapped out.

@@ -6,11 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{HostStatus, ListeningPorts, PeerPortProbes};
 use crate::compatibility::or_default;
+use crate::rules::session_defaults::BrokenDefault;
 use crate::types::capacity::Capacity;
 use crate::types::crash_stats::CrashStats;
 use crate::types::journal_stats::JournalStats;
 use crate::types::last_known_good::LastKnownGood;
-use crate::types::unsupported_tables::UnsupportedTables;
+use crate::types::lost_data::LostDataStatus;
+use crate::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
 
 /// The facts for screens, metrics and preferences, such as which of several safe donors is best.
 ///
@@ -38,6 +40,14 @@ pub struct Monitoring {
     /// Only collected while the member is Synced.
     #[serde(deserialize_with = "or_default")]
     pub unsupported_tables: Option<UnsupportedTables>,
+    /// The observation's `missing_tables` as users write them; `None` if there are none, or the server did not answer.
+    #[serde(deserialize_with = "or_default")]
+    pub missing_table_names: Option<TableCountWithExamples>,
+    /// The global settings that keep new application sessions from writing.
+    #[serde(deserialize_with = "or_default")]
+    pub broken_defaults: Vec<BrokenDefault>,
+    #[serde(deserialize_with = "or_default")]
+    pub lost_data: LostDataStatus,
     /// Names of the quarantined data directories next to the current one.
     #[serde(deserialize_with = "or_default")]
     pub quarantined_dirs: Vec<String>,

@@ -16,8 +16,5 @@
   path: /instance_groups/name=mysql/jobs/-
   value: {name: verify, release: mariadb-galera, properties: {}}
 - type: replace
-  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/binlog?/gtid_mode
-  value: true
-- type: replace
   path: /variables/-
   value: {name: backup_authentication_key, type: password}

@@ -54,7 +54,7 @@ fn enter_and_run(arguments: impl Iterator<Item = OsString>) -> Result<Infallible
         .with_context(|| format!("could not switch to user {SANDBOX_ID}"))?;
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL).context("could not set the parent-death signal")?;
     deny_network().context("could not deny the network")?;
-    Err(Command::new("env").args(arguments).exec()).context("could not start env")
+    Err(external_command("env").args(arguments).exec()).context("could not start env")
 }
 
 /// Allows the calling thread and its future children no sockets but Unix sockets. Also sets `no_new_privs`.

@@ -76,15 +76,25 @@ class Lab
 
     # Stops the gateway while the block runs: connections are accepted but get no response.
     def while_hung
-      pids = `ip netns pids #{@namespace}`.split
-      gateway = Integer(pids.find { |pid| File.read("/proc/#{pid}/comm").chomp == 'radosgw' })
-      Process.kill('STOP', gateway)
+      Process.kill('STOP', gateway = gateway_pid)
       yield
     ensure
       Process.kill('CONT', gateway) if gateway
     end
 
+    # Ends the gateway while the block runs: requests break off, and connections are refused.
+    def while_down
+      Process.kill('KILL', gateway_pid)
+      yield
+    ensure
+      ceph('radosgw')
+    end
+
     private
+
+    def gateway_pid
+      Integer(`ip netns pids #{@namespace}`.split.find { |pid| File.read("/proc/#{pid}/comm").chomp == 'radosgw' })
+    end
 
     def url = "https://#{@address}:7480"
     def ceph(command) = run(*command.split, '-c', File.join(@dir, 'ceph.conf'))

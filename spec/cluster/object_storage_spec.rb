@@ -119,6 +119,20 @@ RSpec.describe 'backups in object storage', type: :cluster do
                                       ))
     end
 
+    it 'finishes a backup and a restore although the gateway is down for 30 seconds' do
+      take
+      outage = nil
+      result = with_backup_held(0, take: -> { backup_when_idle('take') }) do
+        outage = Thread.new { store.while_down { sleep 30 } }
+      end
+      outage.join
+      plan = backup_when_idle('restore', result.text[/Taken: ([^,]+)/, 1])
+      restore = store.while_down { Thread.new { backup(0, *command_from_plan(plan)) }.tap { sleep 30 } }
+      expect_success(restore.value)
+      wait_healthy
+      expect(value(0, 'SELECT COUNT(*) FROM shop.noise')).to eq('10000')
+    end
+
     it 'deletes a locked backup with single requests to the virtual host, and the bucket retains it' do
       name = take
       key = data_key(name)

@@ -78,7 +78,7 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
 
   it 'reads plaintext after encryption is turned on, and encrypted files only with the key of their time' do
     name = start_repository(encrypt: false, recipients: [], identity: nil)
-    expect(File.read("#{repository}/full/#{name}/backup.json")).to include('"ledger"')
+    expect(pipe('zstd -d', File.binread("#{repository}/full/#{name}/data.mbstream.zst"))).to start_with('XBSTCK01')
     configure_backup(encrypt: true)
     rows(0, "CREATE DATABASE #{deployment}; CREATE TABLE #{deployment}.t (id INT PRIMARY KEY) COMMENT 'private'")
     wait_archived

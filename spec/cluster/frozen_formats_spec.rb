@@ -25,6 +25,8 @@ RSpec.describe 'data that another release wrote', type: :cluster do
       raise "#{target} exists: raise the version in src/workspace.toml first" if File.exist?(target)
 
       wait('the first backup', 180) { backup_status(0)['backups']&.any? }
+      # The samples of 0.9.0 cover keys of the operator's own.
+      configure_backup(recipients: [], identity: nil)
       write(0, 'in the backup')
       name = wait('a backup') { backup(0, 'take').text[/Taken: ([^,]+)/, 1] }
       write(0, 'in the binary logs')

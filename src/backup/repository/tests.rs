@@ -264,6 +264,7 @@ fn derived_key_encrypts_and_follows_the_authentication_keys() {
 fn derived_key_is_stable() {
     let dir = tempfile::tempdir().unwrap();
     let segment = put_segment(&repository_in(dir.path(), default_access("a", true)), (3, 4));
+    assert!(segment.encrypted);
     let identity = "AGE-SECRET-KEY-PQ-1H5JGSNCPTNYFW24G58G970H9M0Z5J979W9GST7Z26R53HENKQKYQV7SWUW";
     let encryption = EncryptionKeys::new(&[], Some(identity)).unwrap();
     let repository = repository_in(dir.path(), RepositoryAccess { encryption, ..access("a") });

@@ -1,5 +1,6 @@
 ---
-# Apply after ops/backup.yml. Stores the backups in an S3 bucket. Supply the variables yourself.
+# Apply after ops/backup.yml. Encrypts backups and stores them in an S3 bucket. Supply the variables yourself; `age-keygen`
+# generates the key pair.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=backup/properties/s3?
   value:
@@ -8,3 +9,8 @@
     bucket: ((backup_s3_bucket))
     access_key_id: ((backup_s3_access_key_id))
     secret_access_key: ((backup_s3_secret_access_key))
+- type: replace
+  path: /instance_groups/name=mysql/jobs/name=backup/properties/encryption?
+  value:
+    recipients: [((backup_public_key))]
+    identity: ((backup_private_key))

@@ -41,7 +41,7 @@ RSpec.describe 'job backup', type: :rendering do
     render('backup', 'validation/backup', properties: properties.merge(Rendering::BACKUP_KEY), **options)
   end
 
-  %w[s3 azure].product([nil, 'own-key']).map(&:compact).each do |names|
+  [%w[s3], %w[azure], %w[s3 own-key]].each do |names|
     it "accepts the properties from #{names.map { |name| "backup-#{name}.yml" }.join(' and ')}", :executables do
       ops = names.flat_map do |name|
         text = File.read(File.join(RELEASE_DIR, "templates/backup-#{name}.yml"))

@@ -18,16 +18,32 @@ impl Timestamp {
     /// Parses an RFC 3339 time such as `2026-11-21T08:39:15.123+02:00`. A space may replace the `T`, and the seconds
     /// or the whole time of day may be omitted. A time without an offset is UTC.
     ///
+    /// Also accepts what this release, BOSH and MariaDB print: `2026-11-21 08:39:15 UTC`, the same with `+0000 UTC` or
+    /// with an hour of one digit, `Sat Nov 21 08:39:15 UTC 2026`, and `20261121T083915Z`.
+    ///
     /// Returns `None` for any other text, and for times before 1970.
     pub fn parse(text: &str) -> Option<Timestamp> {
-        // RFC 3339 allows a lowercase `t` and `z`.
-        let text = text.trim().to_ascii_uppercase();
+        // RFC 3339 allows a lowercase `t` and `z`. A time that is copied from a wrapped message has a line break.
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ").to_ascii_uppercase();
+        let utc_forms = ["%a %b %e %T UTC %Y", "%Y%m%dT%H%M%SZ"];
+        if let Some(time) = utc_forms.iter().find_map(|form| NaiveDateTime::parse_from_str(&text, form).ok()) {
+            return Timestamp::from_local(time, Utc.fix());
+        }
+        match text.strip_suffix("UTC") {
+            // With another offset, the text would contradict itself.
+            Some(rest) => Timestamp::parse_rfc3339(&format!("{}Z", rest.replace(" +0000 ", "").trim_end())),
+            None => Timestamp::parse_rfc3339(&text),
+        }
+    }
+
+    fn parse_rfc3339(text: &str) -> Option<Timestamp> {
         // chrono accepts fields of one digit, so it would misread a time that has been cut off.
-        let mut fields = text.split('.').next()?.split(|c: char| !c.is_ascii_digit());
-        if fields.any(|field| field.len() == 1) {
+        const HOUR_FIELD: usize = 3;
+        let fields = text.split('.').next()?.split(|c: char| !c.is_ascii_digit());
+        if fields.enumerate().any(|(index, field)| field.len() == 1 && index != HOUR_FIELD) {
             return None;
         }
-        let (date, rest) = NaiveDate::parse_and_remainder(&text, "%F").ok()?;
+        let (date, rest) = NaiveDate::parse_and_remainder(text, "%F").ok()?;
         let (time, zone) = match rest.strip_prefix(['T', ' ']) {
             Some(clock) => ["%T%.f", "%R"].iter().find_map(|form| NaiveTime::parse_and_remainder(clock, form).ok())?,
             // `2026-11-21-14` may mean an hour or an offset.
@@ -166,6 +182,20 @@ mod tests {
             ("2026-12-26T14:25:03.120+0200", Some("2026-12-26T12:25:03.120Z")),
             ("2026-12-26 14:25:03 +02", Some("2026-12-26T12:25:03.000Z")),
             ("2026-12-26+02:00", Some("2026-12-25T22:00:00.000Z")),
+            ("2026-12-26 12:25:03 UTC", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26\n  12:25:03\u{a0}utc\r\n", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26 12:25:03.12 +0000 UTC", Some("2026-12-26T12:25:03.120Z")),
+            ("2026-12-26 14:25:03 +02:00", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26 14:25 +0200", Some("2026-12-26T12:25:00.000Z")),
+            ("2026-12-26  8:25:03", Some("2026-12-26T08:25:03.000Z")),
+            ("Sat Dec 26 12:25:03 UTC 2026", Some("2026-12-26T12:25:03.000Z")),
+            ("Wed Jan  6 14:38:19 UTC 2027", Some("2027-01-06T14:38:19.000Z")),
+            ("20261226T122503Z", Some("2026-12-26T12:25:03.000Z")),
+            ("Sat Dec 26 12:25:03 CET 2026", None),
+            ("Sat Dec 26 12:25:03 UTC 202", None),
+            ("2026-12-26 14:25:03 +0200 UTC", None),
+            ("2026-12-26 1", None),
+            ("2026-12-26-1", None),
             ("2026-12-26T14:25:61", None),
             ("26-12-26T14:25", None),
             ("2026-12-26 14:2", None),

@@ -64,6 +64,7 @@ impl FromStr for TransactionId {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<TransactionId, Self::Err> {
+        let text = text.trim();
         let (seqno, index) = text.split_once('.').unwrap_or((text, "0"));
         match (seqno.parse(), index.parse()) {
             (Ok(seqno), Ok(index)) => Ok(TransactionId { seqno, index }),

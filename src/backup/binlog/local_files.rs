@@ -11,6 +11,7 @@ use host::log;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
+use crate::binlog::file_boundary::{BoundaryEvent, FileBoundaryTracker};
 use crate::binlog::reader::BinlogReader;
 use crate::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
 use crate::rules::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
@@ -68,37 +69,45 @@ impl BinlogFilesSnapshot {
         &self,
         file: &str,
         bytes: Range<u64>,
-        visit: &mut dyn FnMut(BinlogTransaction, BinlogRange) -> bool,
+        boundaries: &mut FileBoundaryTracker,
+        visit: &mut dyn FnMut(BinlogTransaction, BinlogRange, bool) -> bool,
     ) -> Result<bool> {
         let mut events = BinlogReader::at_offset(self.open_range(file, &bytes)?, bytes.start);
-        let (mut transaction_start, mut before) = (bytes.start, bytes.start);
-        while let Some(event) = events.next_event().with_context(|| format!("could not read {file}"))? {
+        let mut transaction_start = bytes.start;
+        loop {
+            let (before, mut boundary) = (events.offset, None);
+            let event =
+                events.inspect_next_event(|header, body| BoundaryEvent::read(header, body).map(|read| boundary = read));
+            let Some(event) = event.with_context(|| format!("could not read {file}"))? else { return Ok(true) };
+            if let Some(boundary) = boundary {
+                let lacks_checksums = matches!(boundary, BoundaryEvent::Start { has_checksums: false, .. });
+                ensure!(!lacks_checksums, "{file} was written with binlog_checksum = NONE");
+                boundaries.push_event(&boundary);
+            }
             if event == BinlogEventRole::TransactionStart {
                 transaction_start = before;
             }
-            before = events.offset;
-            if let BinlogEventRole::TransactionEnd(transaction) | BinlogEventRole::LocalDdl(transaction) = event
-                && !visit(transaction, BinlogRange { file: file.to_owned(), bytes: transaction_start..events.offset })
-            {
-                return Ok(false);
+            if let BinlogEventRole::TransactionEnd(transaction) | BinlogEventRole::LocalDdl(transaction) = event {
+                let range = BinlogRange { file: file.to_owned(), bytes: transaction_start..events.offset };
+                let may_follow_loss = boundaries.push_transaction(transaction.gtid);
+                if !visit(transaction, range, may_follow_loss) {
+                    return Ok(false);
+                }
             }
         }
-        Ok(true)
     }
 
     /// Calls `visit` for each transaction starting at `from`, until it returns `false`. The third argument of `visit`
-    /// is true for the first transaction read from each file.
+    /// is true if the binlog can have lost transactions just before that one.
     pub fn for_each_transaction(
         &self,
         from: &BinlogRange,
         mut visit: impl FnMut(BinlogTransaction, BinlogRange, bool) -> bool,
     ) -> Result<()> {
+        let mut boundaries = FileBoundaryTracker::default();
         for (file, length) in self.files.iter().skip_while(|(file, _)| *file != from.file) {
             let start = if *file == from.file { from.bytes.start } else { BINLOG_MAGIC.len() as u64 };
-            let mut first = true;
-            if !self.scan_range(file, start..*length, &mut |transaction, range| {
-                visit(transaction, range, std::mem::take(&mut first))
-            })? {
+            if !self.scan_range(file, start..*length, &mut boundaries, &mut visit)? {
                 break;
             }
         }
@@ -113,8 +122,8 @@ impl BinlogFilesSnapshot {
         mut visit: impl FnMut(BinlogTransaction, BinlogRange) -> bool,
     ) -> Option<BinlogChainBreak> {
         let (mut continuity, mut chain_break) = (BinlogContinuityChecker::default(), Some(BinlogChainBreak::Gap));
-        let read = self.for_each_transaction(from, |transaction, range, first| {
-            chain_break = continuity.check_next(&transaction, first);
+        let read = self.for_each_transaction(from, |transaction, range, may_follow_loss| {
+            chain_break = continuity.check_next(&transaction, may_follow_loss);
             chain_break.is_none() && visit(transaction, range)
         });
         read.inspect_err(log_read_error).map_or(Some(BinlogChainBreak::Gap), |()| chain_break)
@@ -125,12 +134,12 @@ impl BinlogFilesSnapshot {
     pub fn find_commit(&self, commit: BinlogCommitId, hint: Option<&BinlogRange>) -> Option<BinlogRange> {
         let search = |file: &str, bytes| {
             let (mut found, mut has_earlier) = (None, false);
-            let mut visit = |transaction: BinlogTransaction, range| {
+            let mut visit = |transaction: BinlogTransaction, range, _| {
                 found = (transaction.commit_id() == Some(commit)).then_some(range);
                 has_earlier |= transaction.seqno.is_some_and(|seqno| seqno <= commit.seqno);
                 transaction.seqno < Some(commit.seqno)
             };
-            self.scan_range(file, bytes, &mut visit).map(|_| (found, has_earlier))
+            self.scan_range(file, bytes, &mut FileBoundaryTracker::default(), &mut visit).map(|_| (found, has_earlier))
         };
         if let Some(Ok((Some(found), _))) = hint.map(|transaction| search(&transaction.file, transaction.bytes.clone()))
         {

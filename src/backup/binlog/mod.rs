@@ -8,6 +8,7 @@
 //! - GTIDs are not unique: the counters of members can drift apart, and any client can set `wsrep_gtid_seq_no`.
 
 pub mod archived_transaction;
+mod file_boundary;
 pub(crate) mod local_files;
 pub(crate) mod reader;
 pub mod row_changes;

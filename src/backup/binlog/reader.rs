@@ -36,12 +36,8 @@ impl<R: Read> BinlogReader<R> {
         Ok(BinlogReader::at_offset(reader, BINLOG_MAGIC.len() as u64))
     }
 
-    /// Reads the next binlog event. Returns `None` at the end of the file, even if a crash truncated the last event.
-    pub fn next_event(&mut self) -> Result<Option<BinlogEventRole>> {
-        self.copy_next_event_if(&mut io::sink(), |_| false)
-    }
-
-    /// Reads the next event like [`Self::next_event`], and copies its bytes to `writer` if `should_copy` accepts it.
+    /// Reads the next binlog event, and copies its bytes to `writer` if `should_copy` accepts it. Returns `None` at the
+    /// end of the file, even if a crash truncated the last event.
     pub fn copy_next_event_if(
         &mut self,
         writer: &mut dyn Write,
@@ -55,7 +51,7 @@ impl<R: Read> BinlogReader<R> {
         Ok(complete.then_some(event))
     }
 
-    /// Reads the next event like [`Self::next_event`], and lets `inspect` read any part of the event's body.
+    /// Reads the next event like [`Self::copy_next_event_if`], and lets `inspect` read any part of the event's body.
     pub fn inspect_next_event(
         &mut self,
         inspect: impl FnOnce(BinlogEventHeader, &mut dyn BufRead) -> io::Result<()>,

@@ -1,9 +1,10 @@
 //! Archives this member's binlog by appending segments to the binlog chain of the newest backup.
 
 use anyhow::{Context, Result};
-use galera::transaction_id::BinlogCommitId;
+use galera::transaction_id::{BinlogCommitId, Gtid};
 use host::sql::heartbeat;
 use mysql::Conn;
+use mysql::prelude::Queryable;
 use protocol::backup_status::member_status::BinlogArchiveState;
 
 use crate::binlog::local_files::{BinlogFilesSnapshot, BinlogRange};
@@ -56,14 +57,20 @@ pub(crate) fn archive_pending_binlogs(
         }
     };
     let mut marked = false;
+    let archived_before = cursor.last_commit;
     loop {
-        match archive_next_segment(context, &log, point, &mut cursor, &on_segment)? {
+        let remainder = archive_next_segment(context, &log, point, &mut cursor, &on_segment)?;
+        // On a busy server, the last GTID usually belongs to a commit that is about to be logged.
+        let is_idle = remainder == SegmentRemainder::Nothing && cursor.last_commit == archived_before;
+        let needs_marker =
+            remainder == SegmentRemainder::WithoutSeqno || (is_idle && ends_with_unlogged_gtid(&mut server)?);
+        match remainder {
             SegmentRemainder::ChainBroken(BinlogChainBreak::Gap) => return missing,
             SegmentRemainder::ChainBroken(BinlogChainBreak::LocalSchemaChange) => {
                 return Ok(BinlogArchiveState::LocalSchemaChange { backup: manifest.name.clone() });
             }
             SegmentRemainder::More => {}
-            SegmentRemainder::WithoutSeqno if !marked => {
+            _ if needs_marker && !marked => {
                 heartbeat::commit_marker_transaction(&mut server).context("could not commit a marker transaction")?;
                 (log, marked) = (require_local_binlog(&mut server)?, true);
             }
@@ -74,9 +81,20 @@ pub(crate) fn archive_pending_binlogs(
     Ok(BinlogArchiveState::Archiving)
 }
 
+/// Returns whether the last GTID went to a statement that was not logged, such as DDL without effect. Unless a commit
+/// follows, a crash would make that look like a lost transaction.
+fn ends_with_unlogged_gtid(server: &mut Conn) -> Result<bool> {
+    let mut query = |statement| server.query_first::<String, _>(statement).map(Option::unwrap_or_default);
+    let Ok(assigned) = query("SELECT WSREP_LAST_SEEN_GTID()")?.parse::<Gtid>() else { return Ok(false) };
+    let logged = query("SELECT @@gtid_binlog_pos")?;
+    let mut logged = logged.split(',').filter_map(|gtid| gtid.parse::<Gtid>().ok());
+    Ok(logged.any(|gtid| gtid.domain_id == assigned.domain_id && gtid.sequence < assigned.sequence))
+}
+
 fn require_local_binlog(server: &mut Conn) -> Result<BinlogFilesSnapshot> {
-    BinlogFilesSnapshot::from_server(server)?
-        .context("the server's binlog has no cluster-wide GTIDs: set binlog.gtid_mode in job mariadb")
+    BinlogFilesSnapshot::from_server(server)?.context(
+        "the server's binlog has no cluster-wide GTIDs or no checksums: set binlog.gtid_mode, and not binlog_checksum",
+    )
 }
 
 fn archive_next_segment(

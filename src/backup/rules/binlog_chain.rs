@@ -91,16 +91,16 @@ pub struct BinlogContinuityChecker {
 impl BinlogContinuityChecker {
     /// Checks that `next` directly follows the previous transaction, and returns the break if it does not.
     ///
-    /// A GTID may be skipped within a binlog file, because a failed DDL statement consumes one. A skip between files is
-    /// a gap: the server may have been down and received the missing transactions by SST.
-    pub fn check_next(&mut self, next: &BinlogTransaction, first_of_file: bool) -> Option<BinlogChainBreak> {
+    /// A GTID may be skipped, because DDL that fails or has no effect consumes one. A skip is a gap only if
+    /// `may_follow_loss`, which means that the binlog's files can lack transactions at this place, as after a crash.
+    pub fn check_next(&mut self, next: &BinlogTransaction, may_follow_loss: bool) -> Option<BinlogChainBreak> {
         if next.gtid.domain_id == LOCAL_GTID_DOMAIN_ID {
             return Some(BinlogChainBreak::LocalSchemaChange);
         }
         let numbered = self.last_gtid.is_none_or(|before| {
             let step =
                 next.gtid.sequence.checked_sub(before.sequence).filter(|_| before.domain_id == next.gtid.domain_id);
-            !first_of_file || step == Some(1)
+            !may_follow_loss || step == Some(1)
         });
         let ordered = next.seqno.is_none() || next.seqno > self.last_seqno;
         (self.last_gtid, self.last_seqno) = (Some(next.gtid), next.seqno.or(self.last_seqno));

@@ -283,10 +283,10 @@ fn gaps_in_the_local_binlog_are_detected() {
         (commit(8), true, false, "an SST, or a period without binary logging"),
         (BinlogTransaction { seqno: Some(5), ..commit(7) }, true, false, "applied again after a crash"),
     ];
-    check_all_rows(rows, |(next, first_of_file, admitted, case)| {
+    check_all_rows(rows, |(next, may_follow_loss, admitted, case)| {
         let mut continuity = BinlogContinuityChecker::default();
         assert!(continuity.check_next(&commit(5), true).or(continuity.check_next(&ddl(6), false)).is_none());
-        assert_eq!(continuity.check_next(&next, first_of_file).is_none(), admitted, "{case}");
+        assert_eq!(continuity.check_next(&next, may_follow_loss).is_none(), admitted, "{case}");
     });
 }
 

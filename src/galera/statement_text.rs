@@ -1,8 +1,5 @@
 //! Finds where an SQL statement starts, after the comments and settings that a client or the server put before it.
 
-/// The release's servers put this before an `ALTER TABLE` that must sort the rows (`24-row-order.patch`).
-const ROW_ORDER_MARK: &str = "/*M!100000 */";
-
 /// Removes leading comments, the openings of executable comments, and `SET STATEMENT ... FOR`.
 pub fn strip_prefixes(text: &str) -> &str {
     let mut text = text.trim_start();
@@ -10,13 +7,6 @@ pub fn strip_prefixes(text: &str) -> &str {
         text = rest.trim_start();
     }
     text
-}
-
-/// Removes only what the release's servers put before DDL: the mark for the order of rows, and then the session's
-/// settings as `SET STATEMENT ... FOR` (`23-statement-text.patch`).
-pub fn strip_server_prefixes(text: &str) -> &str {
-    let text = text.strip_prefix(ROW_ORDER_MARK).unwrap_or(text).trim_start();
-    strip_settings(text).unwrap_or(text).trim_start()
 }
 
 fn strip_prefix(text: &str) -> Option<&str> {

@@ -4,18 +4,22 @@
 //! - A member logs replicated transactions with the GTID and row event timestamps of the originating member. The
 //!   timestamps of the surrounding events differ between members.
 //! - The XID of a commit is its Galera seqno.
-//! - A DDL statement has no XID, and consumes a GTID even if it fails.
+//! - A DDL statement has no XID, and consumes a GTID even if it fails or has no effect. It is then not logged.
 //! - GTIDs are not unique: the counters of members can drift apart, and any client can set `wsrep_gtid_seq_no`.
 
 pub mod archived_transaction;
 mod file_boundary;
 pub(crate) mod local_files;
+pub mod query_event;
 pub(crate) mod reader;
 pub mod row_changes;
+pub mod table_filter;
 
-use galera::statement_text::strip_server_prefixes;
+use galera::statement_text::strip_prefixes;
 use galera::timestamp::Timestamp;
 use galera::transaction_id::{BinlogCommitId, Gtid, TransactionId};
+
+use self::query_event::QueryEvent;
 
 pub const BINLOG_MAGIC: [u8; 4] = *b"\xfebin";
 pub const EVENT_HEADER_BYTES: usize = 19;
@@ -64,29 +68,17 @@ pub struct BinlogTransaction {
     pub seqno: Option<u64>,
     /// The start of a DDL statement; empty if there is none. Never includes values, which could be passwords.
     pub summary: String,
-    /// Whether the DDL statement continues after `summary`.
-    pub is_truncated: bool,
-    /// The database that `USE` had selected for a DDL statement; empty if there was none.
-    pub default_database: String,
 }
 
 impl BinlogTransaction {
     /// Creates a transaction that has no seqno and no statement.
     pub fn new(gtid: Gtid, time: Timestamp) -> BinlogTransaction {
-        let (summary, default_database) = Default::default();
-        BinlogTransaction { gtid, time, seqno: None, summary, is_truncated: false, default_database }
+        BinlogTransaction { gtid, time, seqno: None, summary: String::new() }
     }
 
     /// Returns the ID of this commit; `None` if the binlog has no seqno for it.
     pub fn commit_id(&self) -> Option<BinlogCommitId> {
         self.seqno.map(|seqno| BinlogCommitId { seqno, time: self.time })
-    }
-
-    /// Records the redacted statement and the default database from the body of a query event.
-    fn set_statement(&mut self, body: &[u8]) {
-        let (database, text) = parse_query(body).unwrap_or_default();
-        self.default_database = String::from_utf8_lossy(database).replace(char::is_control, " ");
-        (self.summary, self.is_truncated) = redacted_prefix(text);
     }
 }
 
@@ -185,25 +177,19 @@ impl TransactionAssembler {
                 open.seqno = self.has_rows.then_some(u64::from_le_bytes(read_array(body, 0)?));
                 true
             }
-            QUERY_EVENT if self.standalone => {
-                open.time = header.time;
-                open.set_statement(body);
+            QUERY_EVENT | QUERY_COMPRESSED_EVENT if self.standalone => {
+                (open.time, open.summary) = (header.time, redacted_prefix(&QueryEvent::parse(header, body).text));
                 true
             }
-            QUERY_EVENT => {
-                let (_, text) = parse_query(body).unwrap_or_default();
+            QUERY_EVENT | QUERY_COMPRESSED_EVENT => {
+                let query = QueryEvent::parse(header, body);
                 // `CREATE TABLE ... AS SELECT` is logged as a transaction with a statement that the server generates.
                 // If `CREATE OR REPLACE` fails after it has dropped the table, that statement is a `DROP`.
-                let statement = String::from_utf8_lossy(text);
-                if ["CREATE ", "DROP "].iter().any(|word| strip_server_prefixes(&statement).starts_with(word)) {
-                    open.set_statement(body);
+                if !query.is_transaction_control() {
+                    open.summary = redacted_prefix(&query.text);
                 }
                 // Transactions that change no InnoDB table, such as sequence updates, end with a query, not an XID.
-                matches!(text, b"COMMIT" | b"ROLLBACK")
-            }
-            QUERY_COMPRESSED_EVENT if self.standalone => {
-                open.time = header.time;
-                true
+                matches!(query.text.as_str(), "COMMIT" | "ROLLBACK")
             }
             XA_PREPARE_EVENT => true,
             23..=25 | 30..=32 | 166..=171 => {
@@ -226,24 +212,11 @@ fn preserves_schema(statement: &str) -> bool {
     ["FLUSH", "ANALYZE", "OPTIMIZE", "REPAIR", "TRUNCATE"].iter().any(|word| statement.to_uppercase().starts_with(word))
 }
 
-/// Returns the default database and the SQL text of a query event, without the trailing checksum.
-fn parse_query(body: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (database, variables) = (usize::from(*body.get(8)?), usize::from(u16::from_le_bytes(read_array(body, 11)?)));
-    let rest = body.get(13 + variables..body.len().checked_sub(4)?)?;
-    Some((rest.get(..database)?, rest.get(database + 1..)?))
-}
-
 /// Returns the start of a statement, without leading comments and settings, up to its first string, number or
-/// parenthesis, and whether the statement continues after that.
-fn redacted_prefix(text: &[u8]) -> (String, bool) {
+/// parenthesis.
+fn redacted_prefix(text: &str) -> String {
     const MAX_CHARS: usize = 200;
-    let text = String::from_utf8_lossy(text);
-    let mut statement = strip_server_prefixes(&text).split("/* generated by server").next().unwrap_or_default();
-    while let Some(comment) = statement.strip_prefix("/*").filter(|comment| !comment.starts_with(['!', 'M']))
-        && let Some((_, rest)) = comment.split_once("*/")
-    {
-        statement = rest.trim_start();
-    }
+    let statement = strip_prefixes(text).split("/* generated by server").next().unwrap_or_default();
     let mut prefix = String::new();
     let mut in_backticks = false;
     for c in statement.chars().take(MAX_CHARS) {
@@ -254,7 +227,7 @@ fn redacted_prefix(text: &[u8]) -> (String, bool) {
         in_backticks ^= c == '`';
         prefix.push(if c.is_control() { ' ' } else { c });
     }
-    (prefix.trim_end().to_owned(), prefix.len() < statement.len())
+    prefix.trim_end_matches("*/").trim_end().to_owned()
 }
 
 #[cfg(test)]
@@ -262,15 +235,11 @@ mod tests {
     use galera::table_test::check_all_rows;
     use proptest::prelude::*;
 
+    use super::query_event::tests::{compressed_query_event, query_event};
     use super::*;
 
     fn gtid_event(domain: u32, flags: u8) -> (u8, Vec<u8>) {
         (GTID_EVENT, [&7_u64.to_le_bytes()[..], &domain.to_le_bytes(), &[flags]].concat())
-    }
-
-    fn query_event(text: &str) -> (u8, Vec<u8>) {
-        let lengths = [0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 9, 0];
-        (QUERY_EVENT, [&lengths[..], b"variables", b"shop\0", text.as_bytes(), b"crc!"].concat())
     }
 
     #[test]
@@ -315,8 +284,11 @@ mod tests {
         let map = || (TABLE_MAP_EVENT, b"12345678\x01a\0\x02tt\0".to_vec());
         let cases = [
             (vec![gtid_event(0, 12), map(), rows(), xid()], "0-1-7 at 2 Some(9) "),
-            (vec![gtid_event(0, 41), (QUERY_COMPRESSED_EVENT, vec![])], "0-1-7 at 1 None "),
-            (vec![gtid_event(0, 40), (QUERY_COMPRESSED_EVENT, vec![]), rows(), xid()], "0-1-7 at 2 Some(9) "),
+            (vec![gtid_event(0, 41), compressed_query_event("DROP TABLE t")], "0-1-7 at 1 None DROP TABLE t"),
+            (
+                vec![gtid_event(0, 40), compressed_query_event("CREATE TABLE t"), rows(), xid()],
+                "0-1-7 at 2 Some(9) CREATE TABLE t",
+            ),
             (
                 vec![gtid_event(0, 76), rows(), query_event("XA END 'x'"), (XA_PREPARE_EVENT, vec![])],
                 "0-1-7 at 1 None ",
@@ -348,7 +320,12 @@ mod tests {
             let mut assembler = TransactionAssembler::default();
             let rendered = (0..).zip(events).map(|(time, (event_type, body))| {
                 match assembler.push_event(
-                    BinlogEventHeader { time: Timestamp(time), event_type, server_id: 1, body_bytes: 0 },
+                    BinlogEventHeader {
+                        time: Timestamp(time),
+                        event_type,
+                        server_id: 1,
+                        body_bytes: body.len() as u64,
+                    },
                     &body,
                 ) {
                     Some(BinlogEventRole::TransactionEnd(transaction)) => format!(
@@ -369,19 +346,15 @@ mod tests {
         let rows = [
             ("DROP TABLE `cf-1`.`orders_2026`,`b` /* generated by server */", "DROP TABLE `cf-1`.`orders_2026`,`b`"),
             ("/* user='a' */ /* b */ TRUNCATE t2", "TRUNCATE t2"),
-            ("/*!40000 ALTER TABLE t DISABLE KEYS */", "/*!40000 ALTER TABLE t DISABLE KEYS */"),
+            ("/*!40000 ALTER TABLE t DISABLE KEYS */", "ALTER TABLE t DISABLE KEYS"),
+            ("-- it's step 2\nTRUNCATE t", "TRUNCATE t"),
             ("/*M!100000 */ SET STATEMENT a = 9, b = X'41' FOR /* c */ ALTER TABLE t FORCE", "ALTER TABLE t FORCE"),
             ("SET STATEMENT old_passwords = ON FOR SET PASSWORD FOR 'u' = 'secret'", "SET PASSWORD FOR"),
             ("ALTER TABLE t ADD pin INT DEFAULT 4711", "ALTER TABLE t ADD pin INT DEFAULT"),
             ("ALTER TABLE `t` ADD `pin` INT DEFAULT 4711", "ALTER TABLE `t` ADD `pin` INT DEFAULT"),
             ("CREATE USER u IDENTIFIED BY \"secret\"", "CREATE USER u IDENTIFIED BY"),
         ];
-        check_all_rows(rows, |(statement, summary)| assert_eq!(redacted_prefix(statement.as_bytes()).0, summary));
-        let is_truncated = |statement: &str| redacted_prefix(statement.as_bytes()).1;
-        assert_eq!(
-            rows.map(|(statement, _)| is_truncated(statement)),
-            [false, false, false, false, true, true, true, true]
-        );
+        check_all_rows(rows, |(statement, summary)| assert_eq!(redacted_prefix(statement), summary));
     }
 
     #[test]

@@ -5,9 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, BufReader};
+
+use flate2::bufread::ZlibDecoder;
 
 use crate::binlog::TABLE_MAP_EVENT;
+use crate::table_argument::format_name;
 
 /// Size of the CRC32 that ends every event. Binlogs without checksums are not archived.
 const CHECKSUM_BYTES: u64 = 4;
@@ -37,14 +40,13 @@ pub struct TableChange {
     pub kind: ChangeKind,
     pub database: String,
     pub table: String,
-    /// Number of rows changed; `None` if they cannot be counted, because the events are compressed or a column's size
-    /// is unknown.
+    /// Number of rows changed; `None` if they cannot be counted, because a column's size is unknown.
     pub rows: Option<u64>,
 }
 
 impl Display for TableChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}.{}", self.kind.keyword(), self.database, self.table)?;
+        write!(f, "{} {}.{}", self.kind.keyword(), format_name(&self.database), format_name(&self.table))?;
         match self.rows {
             None => f.write_str(" (rows not counted)"),
             Some(1) => f.write_str(" (1 row)"),
@@ -75,30 +77,42 @@ pub(crate) struct RowChangeCounter {
     tables_by_id: BTreeMap<u64, TableMap>,
     /// The transaction's changes per table and kind, in the order of each change's first row.
     pub changes: Vec<TableChange>,
+    pub has_unreadable_event: bool,
 }
 
 impl RowChangeCounter {
-    /// Consumes the next event, whose `body` has `body_bytes` bytes. Fails only if `body` cannot be read. An event that
-    /// cannot be parsed is ignored, because the server decides whether a transaction can be applied.
+    /// Returns the database and name of each table that has a table map event. The server logs one for every table that
+    /// a statement may write to, including the children of a cascade.
+    pub fn opened_tables(&self) -> Vec<(String, String)> {
+        self.tables_by_id.values().map(|map| (map.database.clone(), map.table.clone())).collect()
+    }
+
+    /// Consumes the next event other than a query, whose `body` has `body_bytes` bytes. Fails only if `body` cannot be
+    /// read. An event that cannot be parsed is only noted, because the server decides whether it can be applied.
     pub fn push_event(&mut self, event_type: u8, body: impl BufRead, body_bytes: u64) -> io::Result<()> {
         let remaining = body_bytes.saturating_sub(CHECKSUM_BYTES);
         let mut body = EventBody { reader: body, remaining, read_error: None };
-        self.count_event(event_type, &mut body);
+        self.has_unreadable_event |= self.count_event(event_type, &mut body).is_none();
         body.read_error.map_or(Ok(()), Err)
     }
 
-    fn count_event(&mut self, event_type: u8, body: &mut EventBody<impl BufRead>) {
+    /// Returns `None` if the event may change an unknown table.
+    fn count_event(&mut self, event_type: u8, body: &mut EventBody<impl BufRead>) -> Option<()> {
         let kind = match event_type {
-            TABLE_MAP_EVENT => return self.tables_by_id.extend(parse_table_map(body)),
+            TABLE_MAP_EVENT => return parse_table_map(body).map(|map| self.tables_by_id.extend([map])),
             23 | 30 | 166 | 169 => ChangeKind::Insert,
             24 | 31 | 167 | 170 => ChangeKind::Update,
             25 | 32 | 168 | 171 => ChangeKind::Delete,
-            _ => return,
+            // INTVAR, RAND, USER_VAR, FORMAT_DESCRIPTION, XID, XA_PREPARE, ANNOTATE_ROWS and GTID change no table.
+            5 | 13..=16 | 38 | 160 | 162 => return Some(()),
+            _ => return None,
         };
-        let Some(map) = body.read_table_id().and_then(|id| self.tables_by_id.get(&id)) else { return };
+        let map = self.tables_by_id.get(&body.read_table_id()?)?;
         // MariaDB writes types 23 to 25, or the compressed types 166 to 168 with `log_bin_compress`.
-        let columns = map.columns.as_ref().filter(|_| event_type <= 25);
-        let rows = columns.and_then(|columns| count_rows(body, columns, kind));
+        let rows = match (&map.columns, event_type) {
+            (Some(columns), 23..=25 | 166..=168) => count_rows(body, columns, kind, event_type > 25),
+            _ => None,
+        };
         let is_same = |change: &&mut TableChange| {
             change.kind == kind && change.table == map.table && change.database == map.database
         };
@@ -108,6 +122,7 @@ impl RowChangeCounter {
                 self.changes.push(TableChange { kind, database: map.database.clone(), table: map.table.clone(), rows });
             }
         }
+        Some(())
     }
 }
 
@@ -165,7 +180,12 @@ fn parse_column_size(column_type: u8, metadata: &mut EventBody<impl BufRead>) ->
 }
 
 /// Counts the rows in the rest of a row event. Returns `None` unless the last row ends exactly where the event does.
-fn count_rows(body: &mut EventBody<impl BufRead>, columns: &[ColumnSize], kind: ChangeKind) -> Option<u64> {
+fn count_rows(
+    body: &mut EventBody<impl BufRead>,
+    columns: &[ColumnSize],
+    kind: ChangeKind,
+    is_compressed: bool,
+) -> Option<u64> {
     body.read_packed_integer().filter(|count| *count == columns.len())?;
     // An updated row has an image from before and from after. Each image may have only some of the columns.
     let mut images: Vec<Vec<ColumnSize>> = Vec::new();
@@ -176,9 +196,21 @@ fn count_rows(body: &mut EventBody<impl BufRead>, columns: &[ColumnSize], kind: 
     if images.iter().all(Vec::is_empty) {
         return None;
     }
+    if !is_compressed {
+        return skip_rows(body, &images);
+    }
+    // The header is that of a compressed statement: the size of a big-endian length, and that length.
+    let length_bytes = usize::try_from(body.read_integer(1).filter(|first| first & 0xf0 == 0x80)? & 7).ok()?;
+    let remaining = body.read_bytes(length_bytes)?.into_iter().fold(0, |length, byte| length << 8 | u64::from(byte));
+    let reader = BufReader::new(ZlibDecoder::new(&mut body.reader));
+    skip_rows(&mut EventBody { reader, remaining, read_error: None }, &images)
+}
+
+/// Skips all rows, each of which has the given images, and returns their number.
+fn skip_rows(body: &mut EventBody<impl BufRead>, images: &[Vec<ColumnSize>]) -> Option<u64> {
     let mut rows = 0;
     while body.remaining > 0 {
-        for image in &images {
+        for image in images {
             let nulls = body.read_bytes(image.len().div_ceil(8))?;
             for (size, _) in image.iter().zip(bits(&nulls)).filter(|(_, is_null)| !is_null) {
                 let bytes = match *size {
@@ -239,12 +271,12 @@ impl<R: BufRead> EventBody<R> {
         Some(id)
     }
 
-    /// Reads a database or table name. Control characters are replaced, because the name is printed to a terminal.
+    /// Reads a database or table name.
     fn read_name(&mut self) -> Option<String> {
         let length = usize::try_from(self.read_integer(1)?).ok()?;
         let name = self.read_bytes(length)?;
         self.skip(1)?;
-        Some(String::from_utf8_lossy(&name).replace(char::is_control, " "))
+        Some(String::from_utf8_lossy_owned(name))
     }
 
     fn skip(&mut self, bytes: u64) -> Option<()> {
@@ -283,14 +315,21 @@ mod tests {
             body.extend(b"crc!");
             counter.push_event(event_type, body.as_slice(), body.len() as u64).unwrap();
         }
-        counter.changes.iter().map(TableChange::to_string).collect::<Vec<_>>().join(", ")
+        let unreadable = counter.has_unreadable_event.then(|| "unreadable".into());
+        counter.changes.iter().map(TableChange::to_string).chain(unreadable).collect::<Vec<_>>().join(", ")
     }
 
     #[test]
     fn rows_are_counted_for_each_table_and_kind() {
         let varchar = |id, name| table_map(id, name, 15, &[10, 0]);
         let two_rows = b"\x03\x00iiii\x02ab\x02iiii";
+        let mut compressed = vec![0x03, 0x81, 13];
+        let mut encoder = flate2::read::ZlibEncoder::new(&two_rows[1..], flate2::Compression::fast());
+        io::copy(&mut encoder, &mut compressed).unwrap();
         let rows = [
+            (vec![varchar(1, b't'), row_event(168, 1, &compressed)], "DELETE a.t (2 rows)"),
+            (vec![varchar(1, b't'), row_event(25, 2, two_rows)], "unreadable"),
+            (vec![(18, vec![])], "unreadable"),
             (vec![varchar(1, b'c'), varchar(2, b't'), row_event(25, 2, two_rows)], "DELETE a.t (2 rows)"),
             (
                 vec![

@@ -84,6 +84,7 @@ pub fn transaction_to_json(transaction: &ArchivedTransaction) -> Value {
         "gtid": transaction.gtid.to_string(),
         "seqno": transaction.commit_id().map(|commit| commit.seqno),
         "summary": transaction.summary(),
+        "fully_read": transaction.is_fully_read(),
         "changes": transaction.changes.iter().map(change_to_json).collect::<Vec<_>>(),
     })
 }

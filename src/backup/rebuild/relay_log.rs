@@ -142,15 +142,8 @@ mod tests {
     }
 
     fn archived(seqno: u64) -> ArchivedTransaction {
-        ArchivedTransaction {
-            id: TransactionId { seqno, index: 0 },
-            gtid: Gtid { domain_id: 0, server_id: 1, sequence: 0 },
-            time: Timestamp(0),
-            is_truncated: false,
-            default_database: String::new(),
-            statement: String::new(),
-            changes: Vec::new(),
-        }
+        let transaction = BinlogTransaction::new(Gtid { domain_id: 0, server_id: 1, sequence: 0 }, Timestamp(0));
+        ArchivedTransaction::new(TransactionId { seqno, index: 0 }, transaction)
     }
 
     /// Returns the relay logs for a backup that ends with seqno 2, a target of seqno 6, and skipping seqno 5.

@@ -26,16 +26,7 @@ fn skipping(target: RecoveryTarget, ids: &str) -> RecoveryRequest {
 /// Numbers the transactions of a segment that follows the commit `after`.
 fn archived(after: u64, log: impl IntoIterator<Item = BinlogTransaction>) -> Vec<ArchivedTransaction> {
     let mut ids = TransactionCounter::new(commit_id(after));
-    let archive = |transaction: BinlogTransaction| ArchivedTransaction {
-        id: ids.next_id(&transaction),
-        gtid: transaction.gtid,
-        time: transaction.time,
-        statement: transaction.summary,
-        is_truncated: transaction.is_truncated,
-        default_database: transaction.default_database,
-        changes: Vec::new(),
-    };
-    log.into_iter().map(archive).collect()
+    log.into_iter().map(|transaction| ArchivedTransaction::new(ids.next_id(&transaction), transaction)).collect()
 }
 
 /// Has the IDs 4, 5, 5.1, 5.2, 8 and 9.

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'support/backup_helpers'
+require_relative 'support/extreme_values'
 
 RSpec.describe 'dumps, progress and error messages of the backup commands', type: :cluster do
   include BackupHelpers
@@ -30,7 +31,7 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
         FOREIGN KEY (cart_id) REFERENCES carts (id) ON DELETE CASCADE);
       INSERT INTO items VALUES (10, 1), (20, 2);
       CREATE TRIGGER store.qualified BEFORE INSERT ON store.carts FOR EACH ROW SET @inserted = NEW.id;
-      CREATE DATABASE legacy; CREATE TABLE legacy.visits (id INT PRIMARY KEY) ENGINE = Aria
+      CREATE DATABASE legacy; CREATE TABLE legacy.`page-visits` (id INT PRIMARY KEY) ENGINE = Aria
     SQL
     @backup = run_when_idle('take').then { |taken| expect_success(taken).text[/Taken: ([^,]+)/, 1] }
   end
@@ -42,9 +43,18 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
   def run_when_idle(*args) = when_idle { backup(0, *args) }
   def dump(*args) = run_when_idle('dump', @backup, *args)
 
-  def load_as_owner(dump)
-    lab.exec(0, *%w[mariadb --no-defaults -h 127.0.0.1 -u owner -px --binary-mode rescue],
-             stdin: expect_success(dump).out)
+  def as_owner(database, sql, *options)
+    lab.exec(0, *%w[mariadb --no-defaults -h 127.0.0.1 -u owner -px --binary-mode -N], *options, database,
+             stdin: sql, limit: 240)
+  end
+
+  def load_as_owner(dump, *options) = as_owner('rescue', expect_success(dump).out, *options)
+
+  def with_history_privilege
+    rows(0, 'GRANT BINLOG REPLAY ON *.* TO owner')
+    yield
+  ensure
+    lab.sql(0, 'REVOKE BINLOG REPLAY ON *.* FROM owner')
   end
 
   def with_backup_config(**changes)
@@ -67,7 +77,7 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
   end
 
   it 'writes a dump that the owner of another database can load, whoever defined its objects' do
-    dumped = dump('--database', 'shop')
+    dumped = dump('--database', 'shop', '--skip-history')
     expect_success(load_as_owner(dumped))
     definers = %w[TRIGGERS.TRIGGER VIEWS.TABLE ROUTINES.ROUTINE EVENTS.EVENT].map do |names|
       table, prefix = names.split('.')
@@ -89,24 +99,54 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     expect(rows(0, 'SELECT id FROM store.items ORDER BY id').flatten).to eq(%w[10 20])
   end
 
-  it 'warns that a dump leaves out old row versions, and includes them with --dump-history' do
-    expect(error_text(dump('--database', 'shop', '--table', 'prices')))
-      .to match(/system-versioned tables: prices.*--dump-history/)
-    dumped = dump('--database', 'shop', '--table', 'prices', '--dump-history')
-    expect(error_text(dumped)).to include('BINLOG REPLAY')
-    rows(0, 'GRANT BINLOG REPLAY ON *.* TO owner')
-    expect_success(load_as_owner(dumped))
-    history = lambda do |database|
-      rows(0, "SELECT cents, row_start, row_end FROM #{database}.prices FOR SYSTEM_TIME ALL ORDER BY cents")
+  it 'makes the file that receives the dump private' do
+    script = "umask 022; #{BackupHelpers::RUN} dump --database store >/tmp/store.sql && stat -c %a /tmp/store.sql"
+    expect(when_idle { lab.exec(0, 'sh', '-c', script, limit: 240) }.out).to eq("600\n")
+  end
+
+  it 'restores every value, default, label, old row version and sequence exactly' do
+    version = value(0, 'SELECT VERSION()')
+    rows(0, 'CREATE DATABASE extremes CHARACTER SET utf8mb4; GRANT ALL ON extremes.* TO owner')
+    expect_success(as_owner('extremes', ExtremeValues.create_sql(version), '--default-character-set=utf8mb4'))
+    dumped = run_when_idle('dump', run_when_idle('take').text[/Taken: ([^,]+)/, 1], '--database', 'extremes')
+    session = "--init-command=SET time_zone = '-09:30', sql_mode = 'TRADITIONAL,EMPTY_STRING_IS_NULL', autocommit = 0"
+    with_history_privilege { expect_success(load_as_owner(dumped, session, '--default-character-set=latin1')) }
+    original, restored = %w[extremes rescue].map do |database|
+      printed = as_owner(database, ExtremeValues.fingerprint_sql(version), '--default-character-set=utf8mb4')
+      expect_success(printed).out.gsub(/^#{database}\./, '').lines
     end
-    expect(history.call('rescue')).to eq(history.call('shop')).and have_attributes(size: 3)
+    expect(original.size).to be > 2 * ExtremeValues::BY_TYPE.size
+    expect(restored - original).to be_empty
+    expect(restored).to eq(original)
   ensure
-    lab.sql(0, 'REVOKE BINLOG REPLAY ON *.* FROM owner')
+    lab.sql(0, 'DROP DATABASE extremes')
+  end
+
+  it 'loads a value of more than half of max_allowed_packet, and fails if the value does not fit' do
+    rows(0, 'CREATE TABLE store.large (id INT PRIMARY KEY, v LONGBLOB)')
+    rows(0, "INSERT INTO store.large VALUES (1, REPEAT('a', 4e6))")
+    dumped = run_when_idle('dump', run_when_idle('take').text[/Taken: ([^,]+)/, 1], *%w[--database store --table large])
+    rows(0, 'SET GLOBAL max_allowed_packet = 3 << 20')
+    expect(status_and_error(load_as_owner(dumped))).to match([1, /needs max_allowed_packet >= 4000000/])
+    rows(0, 'DROP TABLE rescue.large; SET GLOBAL max_allowed_packet = 4 << 20')
+    expect_success(load_as_owner(dumped))
+    expect(value(0, 'SELECT r.v = s.v FROM rescue.large r JOIN store.large s')).to eq('1')
+  ensure
+    lab.sql(0, 'SET GLOBAL max_allowed_packet = 256 << 20; DROP TABLE store.large')
+  end
+
+  it 'loads nothing if the user may not insert old row versions, unless the dump leaves them out' do
+    dumped = dump('--database', 'shop')
+    expect(error_text(dumped)).to match(/system-versioned tables: prices.*BINLOG REPLAY.*--skip-history/)
+    expect(status_and_error(load_as_owner(dumped))).to match([1, /BINLOG REPLAY/])
+    expect(rows(0, 'SHOW TABLES FROM rescue')).to be_empty
+    expect_success(load_as_owner(dump(*%w[--database `shop` --table `shop`.`prices` --skip-history])))
+    expect(rows(0, 'SELECT cents FROM rescue.prices FOR SYSTEM_TIME ALL')).to eq([['3']])
   end
 
   it 'warns about tables that do not use InnoDB, in the restore plan and in their dump' do
-    expect(expect_success(backup(0, 'restore', @backup)).text).to match(/not use InnoDB.*legacy\.visits/)
-    expect(error_text(expect_success(dump('--database', 'legacy')))).to match(/not use InnoDB.*legacy\.visits/)
+    expect(expect_success(backup(0, 'restore', @backup)).text).to match(/not use InnoDB.*legacy\.page-visits/)
+    expect(error_text(expect_success(dump('--database', 'legacy')))).to match(/not use InnoDB.*legacy\.page-visits/)
   end
 
   it 'explains that the redo log was overwritten during a backup' do
@@ -131,7 +171,11 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     with_backup_config(server_options: ['--no-such-option']) do
       expect(last_error.call(dump('--database', 'shop'))).to match(/cannot start a server.*no.such.option/)
     end
-    expect(last_error.call(dump('--database', 'missing'))).to match(/mariadb-dump.*Unknown database 'missing'/)
+    with_program_wrapper(0, 'mariadb-dump', 'set -- "$@" missing') do
+      expect(last_error.call(dump('--database', 'shop'))).to match(/mariadb-dump.*find table: "missing"/)
+    end
+    expect(last_error.call(dump('--database', 'missing'))).to include("Unknown database 'missing'")
+    expect(last_error.call(dump(*%w[--database shop --table Orders]))).to include('shop has no table Orders')
   end
 
   it 'says what take is waiting for while writes are stalled' do

@@ -106,6 +106,8 @@ RSpec.describe 'recovery targets', type: :cluster do
       transactions(name, '--table', "#{database}.parent", *filter).map { |entry| entry['summary'][/\w+/] }
     end
     expect(kinds.call).to eq(%w[CREATE CREATE INSERT UPDATE DELETE])
+    cascade = backup(0, 'transactions', name, '--table', 'child').text
+    expect(cascade).to include("DELETE #{database}.parent (200 rows)", 'may have cascaded')
     expect(kinds.call('--until', time.iso8601(3))).to eq(%w[CREATE CREATE INSERT UPDATE])
     text = backup(0, 'transactions', name).out
     expect(text).to match(/^\d+ +\d{4}-\S+ \S+ +0-1-\d+ +DELETE #{database}.parent \(200 rows\)$/)
@@ -129,6 +131,87 @@ RSpec.describe 'recovery targets', type: :cluster do
     expect(summaries)
       .to match([/^CREATE TABLE `copy`.*, INSERT #{database}.copy \(3 rows\)$/, /^DROP TABLE `copy`/,
                  /^CREATE (OR REPLACE )?TABLE `copy`/])
+  end
+
+  it 'finds a table in compressed and long statements, by any form of its name, and reports an unknown table' do
+    table = "`#{database}.x`.crème"
+    others = (1..400).map { |n| "#{database}.absent_#{n}" }.join(', ')
+    statements = <<~SQL
+      CREATE OR REPLACE TABLE #{table} (id INT PRIMARY KEY, v TEXT); INSERT INTO #{table} VALUES (1, REPEAT('a', 999));
+      ALTER TABLE #{table} DROP v, #{(1..12).map { |n| "ADD another_column_#{n} INT" }.join(', ')};
+      DROP TABLE IF EXISTS #{others}, #{table};
+    SQL
+    rows(0, "CREATE DATABASE `#{database}.x`")
+    %w[ON OFF].each { |state| rows(0, "SET NAMES utf8mb4, GLOBAL log_bin_compress = #{state}; #{statements}") }
+    archived(name)
+    [table, table.delete('`'), '`crème`'].each do |form|
+      expect(transactions(name, '--table', form).map { |entry| entry['summary'] })
+        .to match([/^CREATE/, "INSERT #{table} (1 row)", /^ALTER TABLE .* DROP v/, /^DROP TABLE/] * 2)
+    end
+    expect_success(backup(0, 'transactions', name, '--table', "#{database}.t"))
+    expect(status_and_error(backup(0, 'transactions', name, '--table', "#{database}.T")))
+      .to match([2, /no such table. It has #{database}.t/])
+  end
+
+  it 'goes to the end of the archive without a target, unless only a backup is to be read' do
+    insert(1..3)
+    archived(name)
+    expect([plan_for, plan_for(name)])
+      .to all(include('transactions_applied' => be >= 3, 'confirm_command' => include('--to-end')))
+    expect(plan_for(name, '--no-binlogs'))
+      .to include('transactions_applied' => 0, 'confirm_command' => include('--no-binlogs'))
+    expect([dump, dump(name)].map { |it| ids_in(it) }).to eq([[1, 2, 3], []])
+    expect(plan_for('--to-time', "#{backup(0, 'transactions', name).out[/end at (\S+ [\d:]+)/, 1]} UTC"))
+      .to include('transactions_applied' => be >= 3)
+  end
+
+  it 'archives without a gap if DDL without effect precedes or follows a log switch, a restart or a crash' do
+    no_effect = "CREATE TABLE IF NOT EXISTS #{database}.t (id INT PRIMARY KEY)"
+    rows(0, "FLUSH LOCAL BINARY LOGS; #{no_effect}; INSERT INTO #{database}.t VALUES (1)")
+    rows(0, "#{no_effect}; FLUSH LOCAL BINARY LOGS; INSERT INTO #{database}.t VALUES (2)")
+    archived(name)
+    lab.monit(0, 'stop', 'backup')
+    wait('the backup job to stop') { !lab.exec(0, 'pgrep', '-x', 'galera-backup').ok? }
+    rows(0, no_effect)
+    lab.restart(0)
+    wait_healthy
+    insert([3])
+    archived(name)
+    before = gtid
+    rows(0, no_effect)
+    wait('a commit that follows the unlogged GTID') { gtid != before }
+    crash_all
+    start_all
+    wait_healthy
+    insert([4])
+    archived(name)
+    expect(ids_in(dump(name, '--to-end'))).to eq([1, 2, 3, 4])
+  end
+
+  it 'finds a gap if a binlog file has lost its last transaction' do
+    archived(name)
+    lab.exec(0, 'pkill', '-STOP', '-x', 'galera-backup')
+    file, length = rows(0, 'SHOW MASTER STATUS').first
+    rows(0, "INSERT INTO #{database}.t VALUES (1); FLUSH LOCAL BINARY LOGS; INSERT INTO #{database}.t VALUES (2)")
+    File.truncate(lab.vm(0).path(data_path(0, file)), length.to_i)
+    lab.exec(0, 'pkill', '-CONT', '-x', 'galera-backup')
+    wait('the archiver to report the gap') { backup_status(0).dig('archive_state', 'type') == 'binlog_gap' }
+    archived(new_backup)
+    expect([dump(name, '--to-end'), dump].map { |it| ids_in(it) }).to eq([[], [1, 2]])
+  end
+
+  it 'removes the last good backup only with the name of the deployment' do
+    older = name
+    newest = new_backup
+    names = -> { JSON.parse(run('list', '--json').out).fetch('backups').map { |entry| entry['name'] } }
+    refused = backup(0, 'remove', newest)
+    expect([refused.status, refused.text]).to match([3, /remove #{newest} .*--confirm-data-loss mariadb-galera/])
+    expect(backup(0, 'remove', newest, '--confirm-data-loss', 'galera').status).to eq(3)
+    expect_success(run('verify', newest))
+    expect_success(backup(0, 'remove', older))
+    expect(names.call).to include(newest).and(satisfy { |all| !all.include?(older) })
+    expect_success(backup(0, 'remove', newest, '--confirm-data-loss', 'mariadb-galera'))
+    expect(names.call).not_to include(newest)
   end
 
   it 'refuses to stop at the end of an older binlog chain unless the backup is named' do
@@ -195,6 +278,7 @@ RSpec.describe 'recovery targets', type: :cluster do
 
   it 'skips a transaction, and after the restore asks for the backup only if an ID is ambiguous' do
     start = seqno
+    rows(0, "CREATE USER contractor@'10.%' IDENTIFIED BY 'x'")
     insert(1..40)
     rows(0, "TRUNCATE #{database}.t")
     insert(41..42)
@@ -205,11 +289,11 @@ RSpec.describe 'recovery targets', type: :cluster do
       .to match([1, /cannot skip/])
 
     # The newest backup contains the mistake, so the plan must use the previous one.
-    target = ['--to-end', '--skip-transaction', mistake]
+    target = ['--skip-transaction', mistake]
     expect(plan_for(*target))
       .to include('backup' => name, 'skipped' => [include('id' => mistake)], 'recovery_window' => include('from', 'to'))
     expect(expect_success(run(*command_from_plan(run('restore', *target)))).text)
-      .to include("without transaction #{mistake}")
+      .to include("without transaction #{mistake}").and(match(/not in the manifest, and can log in: .*contractor@10.%/))
     wait_healthy
     expect(value(0, "SELECT COUNT(*) FROM #{database}.t")).to eq('42')
 

@@ -59,6 +59,7 @@ pub enum BackupCommand {
     #[command(after_help = examples(&[("Verify the newest backup", "galera-ctl backup verify")]))]
     Verify {
         /// Name of the backup; defaults to the newest
+        #[arg(value_parser = trim)]
         backup: Option<String>,
         /// Wait for the selected member's result if it is verifying too (used by the verify errand)
         #[arg(long, conflicts_with = "backup", hide = true)]
@@ -66,8 +67,9 @@ pub enum BackupCommand {
     },
     /// Restore the whole cluster to a backup or a point in time
     ///
-    /// A restore discards every transaction after the recovery target, on all members. Without --confirm-data-loss,
-    /// this command only prints the plan and the command that runs it.
+    /// A restore discards every transaction after the recovery target, on all members. The default target is the end
+    /// of the binlog archive. Without --confirm-data-loss, this command only prints the plan and the command that runs
+    /// it.
     #[command(after_help = examples(&[
         ("Show the plan for a point in time", "galera-ctl backup restore --to-time 2026-11-21T14:00+01:00"),
         (
@@ -90,44 +92,62 @@ pub enum BackupCommand {
     ]))]
     Transactions(TransactionsArgs),
     /// Print a database or some tables from a backup as SQL
+    ///
+    /// Without a recovery target, this dumps the backup that you name, or else the end of the binlog archive.
     #[command(after_help = examples(&[(
         "Get one table as it was before a mistaken transaction",
         "galera-ctl backup dump --database shop --table orders \\\n    --before-transaction 1234.1 > orders.sql",
     )]))]
-    Dump {
-        #[command(flatten)]
-        target: RestorePointArgs,
-        /// Database to dump
-        #[arg(long, value_name = "NAME")]
-        database: String,
-        /// Dump only this table, given as TABLE or DATABASE.TABLE; may be repeated
-        #[arg(long, value_name = "NAME")]
-        table: Vec<String>,
-        /// Include the old row versions of system-versioned tables; if binlog.gtid_mode is set, the user who loads them
-        /// needs the BINLOG REPLAY privilege
-        #[arg(long)]
-        dump_history: bool,
-        /// Leave out triggers, for example to load the dump next to the original tables
-        #[arg(long)]
-        skip_triggers: bool,
-    },
+    Dump(DumpArgs),
     /// Unpack a backup into a new data directory
     ///
     /// The directory is created next to this member's data directory. Use it, for example, to seed a replica.
-    #[command(after_help = examples(&[("Unpack the newest backup and its binlogs", "galera-ctl backup unpack --to-end")]))]
+    /// Without a recovery target, this unpacks the backup that you name, or else the end of the binlog archive.
+    #[command(after_help = examples(&[("Unpack the newest backup and its binlogs", "galera-ctl backup unpack")]))]
     Unpack(RestorePointArgs),
     /// Delete a backup and any binlogs that no other backup needs
+    ///
+    /// The newest backup and the newest verified backup of each state UUID need --confirm-data-loss, and so does a backup
+    /// that cannot be read.
     #[command(after_help = examples(&[("Delete one backup", "galera-ctl backup remove 20261121T030000Z-mysql-2")]))]
     Remove {
         /// Name of the backup
+        #[arg(value_parser = trim)]
         backup: String,
+        /// Confirm that the backup may be the last copy of its data; DEPLOYMENT is the BOSH deployment's name
+        #[arg(long, value_name = "DEPLOYMENT")]
+        confirm_data_loss: Option<String>,
     },
+}
+
+/// Arguments of `galera-ctl backup dump`.
+#[derive(Debug, Clone, Args)]
+pub struct DumpArgs {
+    #[command(flatten)]
+    pub target: RestorePointArgs,
+    /// Database to dump
+    #[arg(long, value_name = "NAME")]
+    pub database: String,
+    /// Dump only this table, given as TABLE or DATABASE.TABLE; may be repeated
+    #[arg(long, value_name = "NAME")]
+    pub table: Vec<String>,
+    /// Include the old row versions of system-versioned tables (default); the user who loads them needs the BINLOG
+    /// REPLAY privilege
+    #[arg(long, conflicts_with = "skip_history")]
+    pub dump_history: bool,
+    /// Leave out the old row versions of system-versioned tables
+    #[arg(long)]
+    pub skip_history: bool,
+    /// Leave out triggers, for example to load the dump next to the original tables
+    #[arg(long)]
+    pub skip_triggers: bool,
 }
 
 /// Arguments of `galera-ctl backup transactions`.
 #[derive(Debug, Clone, Args)]
 pub struct TransactionsArgs {
     /// List the transactions after this backup; defaults to the newest suitable backup
+    #[arg(value_parser = trim)]
     pub backup: Option<String>,
     /// List only transactions from this time on, in UTC or with an offset such as +02:00
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
@@ -135,7 +155,7 @@ pub struct TransactionsArgs {
     /// List only transactions up to and including this second
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
     pub until: Option<Timestamp>,
-    /// List only transactions that change this table, given as TABLE or DATABASE.TABLE
+    /// List only transactions that may change this table, given as TABLE or DATABASE.TABLE, with or without backticks
     #[arg(long, value_name = "NAME")]
     pub table: Option<String>,
     /// Print one JSON object per transaction
@@ -147,6 +167,7 @@ pub struct TransactionsArgs {
 #[derive(Debug, Clone, Default, Args)]
 pub struct RestorePointArgs {
     /// Name of the backup; defaults to the newest one that can reach the recovery target
+    #[arg(value_parser = trim)]
     pub backup: Option<String>,
     /// Apply binlogs up to and including this second, in UTC or with an offset such as +02:00
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp, group = "target")]
@@ -160,8 +181,11 @@ pub struct RestorePointArgs {
     /// Apply all archived binlogs
     #[arg(long, group = "target")]
     pub to_end: bool,
+    /// Apply no binlogs, so that the data ends with the backup
+    #[arg(long, group = "target", conflicts_with = "skip_transaction")]
+    pub no_binlogs: bool,
     /// Leave out this transaction on the way to the recovery target; may be repeated
-    #[arg(long, value_name = "ID", requires = "target")]
+    #[arg(long, value_name = "ID")]
     pub skip_transaction: Vec<TransactionId>,
 }
 
@@ -182,4 +206,9 @@ pub struct RestoreArgs {
     /// Print the plan as one JSON document
     #[arg(long, conflicts_with = "confirm_data_loss")]
     pub json: bool,
+}
+
+/// Removes the spaces and line ends that come with a copied name.
+fn trim(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(text.trim().to_owned())
 }

@@ -16,14 +16,13 @@ use protocol::exit_codes::ProgramExit;
 
 use crate::args::{BackupCommand, BackupSourceArgs};
 use crate::commands::bbr::{self, BbrScript};
-use crate::commands::{inventory, restore, transactions, unpack};
+use crate::commands::{dump, inventory, restore, transactions, unpack};
 use crate::config::BackupConfig;
 use crate::context::BackupContext;
 use crate::repository::RepositoryAccess;
 use crate::repository::encryption::EncryptionKeys;
 use crate::repository::manifest::BackupTrigger;
 use crate::sandbox::{self, SandboxRole};
-use crate::sql_dump::{DumpSelection, dump_tables};
 use crate::storage::config::StorageConfig;
 use crate::{daemon, take, verify};
 
@@ -53,7 +52,7 @@ impl Args {
         use BackupCommand::{Dump, List, Restore, Transactions, Unpack};
         matches!(
             self.command,
-            Some(BackupSubcommand::Operator(List { .. } | Transactions(_) | Restore(_) | Dump { .. } | Unpack(_)))
+            Some(BackupSubcommand::Operator(List { .. } | Transactions(_) | Restore(_) | Dump(_) | Unpack(_)))
         )
     }
 
@@ -139,6 +138,12 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         sandbox::with_file_access_of_user(&member.mariadb.user, || daemon.spawn_detached())?;
         return Ok(ProgramExit::Done);
     }
+    // Some network file systems have no permissions.
+    if let Some(BackupSubcommand::Operator(BackupCommand::Dump(_))) = arguments.command
+        && let Err(error) = dump::restrict_output_file()
+    {
+        command_line::print_error("warning", format!("{error:#}"));
+    }
     let context = prepare_context(arguments, config, member)?;
     if arguments.source.no_authentication {
         command_line::print_error("warning", "authentication is off, so forged files are not detected");
@@ -179,13 +184,11 @@ fn run_operator_command(
         BackupCommand::Verify { errand: true, .. } => verify::run_verify_errand(context),
         BackupCommand::Verify { backup, .. } => verify::verify_backup_locally(context, backup.as_deref()),
         BackupCommand::Restore(args) => restore::run_restore(context, args, &source_options(source)),
-        BackupCommand::Dump { target, database, table, dump_history, skip_triggers } => {
-            let selection =
-                DumpSelection { database, tables: table, with_history: *dump_history, with_triggers: !skip_triggers };
-            dump_tables(context, target, &selection)
-        }
+        BackupCommand::Dump(args) => dump::dump_tables(context, args),
         BackupCommand::Unpack(target) => unpack::extract_datadir(context, target),
-        BackupCommand::Remove { backup } => inventory::remove_backup(context, backup),
+        BackupCommand::Remove { backup, confirm_data_loss } => {
+            inventory::remove_backup(context, backup, confirm_data_loss.as_deref())
+        }
     }
 }
 
@@ -218,7 +221,7 @@ fn repository_access(arguments: &Args, config: &BackupConfig, member: &MemberCon
         );
     }
     let read = |option: &str, file: &Option<PathBuf>| {
-        file.as_ref().map(std::fs::read_to_string).transpose().with_context(|| option.to_owned())
+        file.as_deref().map(read_key_file).transpose().with_context(|| option.to_owned())
     };
     let identity = read("--identity", &source.identity)?;
     let identity = identity.as_deref().or(config.identity.as_ref().map(Secret::reveal));
@@ -236,6 +239,15 @@ fn repository_access(arguments: &Args, config: &BackupConfig, member: &MemberCon
             Some(BackupSubcommand::Operator(BackupCommand::Take { claim_repository: true, .. }))
         ),
     })
+}
+
+/// Reads a file of keys that an operator has saved, possibly on another operating system.
+fn read_key_file(file: &Path) -> Result<String> {
+    let bytes = std::fs::read(file).with_context(|| format!("could not read {}", file.display()))?;
+    // UTF-16 text without a byte order mark is valid UTF-8, with NUL characters.
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    let text = text.with_context(|| format!("{} is not UTF-8 text. Save it in that encoding", file.display()))?;
+    Ok(text.trim_start_matches('\u{feff}').replace('\r', "\n"))
 }
 
 /// Builds the command's context: reads the files that need root, creates the job's directories, and drops root

@@ -72,11 +72,8 @@ pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<Prog
             if let Some(problem) = context.repository.describe_unauthenticated(&inventory.unauthenticated) {
                 bail!("{problem}. Add the artifact's key to authentication.old_keys, and deploy");
             }
-            restore_cluster(
-                context,
-                &RestorePoint::from_args(&context.repository, &RestorePointArgs::default(), None)?,
-                &consent,
-            )
+            let artifact = RestorePointArgs { no_binlogs: true, ..RestorePointArgs::default() };
+            restore_cluster(context, &RestorePoint::from_args(&context.repository, &artifact, None)?, &consent)
         }
         BbrScript::PreBackupLock | BbrScript::PostBackupUnlock | BbrScript::PostRestoreUnlock => {
             let (started_at, timeout) = (Instant::now(), SYNCED_TIMEOUT);

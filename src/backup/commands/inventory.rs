@@ -12,13 +12,16 @@ use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 use serde_json::json;
 
+use crate::commands::restore::print_refusal;
 use crate::context::BackupContext;
 use crate::output::json::{backup_to_json, recovery_window_to_json};
 use crate::output::{
-    format_authentication_warning, print_backup_removed, print_wrapped, render_backup_entry, render_recovery_window,
+    format_authentication_warning, print_backup_removed, print_wrapped, render_backup_details, render_backup_entry,
+    render_recovery_window,
 };
 use crate::repository::manifest::StoredBackup;
 use crate::rules::coverage::BackupCoverage;
+use crate::rules::removal::removal_risk;
 
 /// Warns on stderr if another member reports a backup that this member cannot read. By default, each member stores
 /// backups on its own disk.
@@ -101,10 +104,27 @@ pub fn list_backups(context: &BackupContext, json: bool) -> Result<ProgramExit> 
 }
 
 /// Deletes the named backup and any binlogs that only it needed. Intended for backups that retention never deletes: the
-/// last one of an earlier state UUID, or an unreadable one.
-pub fn remove_backup(context: &BackupContext, name: &str) -> Result<ProgramExit> {
-    let exists = context.repository.inventory_for_writing()?.has_manifest(name);
-    ensure!(exists, "there is no backup {name} in {}", context.repository);
+/// last one of an earlier state UUID, or an unreadable one. Those need a `confirmation`.
+pub fn remove_backup(context: &BackupContext, name: &str, confirmation: Option<&str>) -> Result<ProgramExit> {
+    let (inventory, cluster) = (context.repository.inventory_for_writing()?, &context.member.cluster);
+    ensure!(inventory.has_manifest(name), "there is no backup {name} in {}", context.repository);
+    if let Some(Err(refusal)) = confirmation.map(|given| cluster.check_confirmation(given)) {
+        return Ok(print_refusal(&refusal));
+    }
+    if confirmation.is_none()
+        && let Some(risk) = removal_risk(&inventory.backups, name)
+    {
+        if let Some(stored) = inventory.backups.iter().find(|stored| stored.manifest.name == name) {
+            print_line!("{name}\n{}\n", render_backup_details(stored).join("\n"));
+        }
+        let exit = print_refusal(&format!("backup {name} may be the last copy of its data: {risk}"));
+        print_line!(
+            "To delete it for good, with the binlogs that only it needs:\n  \
+             {BACKUP_COMMAND} remove {name} \\\n    --confirm-data-loss {}",
+            cluster.deployment
+        );
+        return Ok(exit);
+    }
     context.repository.remove_backup(name)?;
     print_backup_removed(name);
     if let Err(error) = context.repository.prune_binlogs() {

@@ -7,6 +7,7 @@ use anyhow::Result;
 use host::files::sync_filesystem;
 use host::mariadbd::datadir::DataDir;
 use host::print_line;
+use host::program::member_argument::resolve_member_name;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::restore::{RestoreConsent, check_restore};
@@ -16,10 +17,10 @@ use supervisor::coordinator::from_backup::{StagedRestore, bootstrap_from_backup}
 use crate::args::RestoreArgs;
 use crate::commands::unpack::unpack_and_replay_to_restore_point;
 use crate::context::BackupContext;
-use crate::output::print_wrapped;
 use crate::output::restore_preview::{RestorePreview, restore_proof_text};
+use crate::output::{format_non_innodb_warning, print_wrapped};
 use crate::rebuild::prepared_datadir::ensure_same_release_series;
-use crate::rebuild::restore_point::{RestorePoint, recovery_request};
+use crate::rebuild::restore_point::RestorePoint;
 use crate::rebuild::scratch_server::assign_new_state_uuid;
 use crate::rules::coverage::BackupCoverage;
 use crate::rules::restore_duration::RestoreDuration;
@@ -40,12 +41,16 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
         cluster,
         local_member: &context.member.instance,
         backup: &point.stored,
-        target: recovery_request(&args.restore_point).target,
+        target: point.target,
         replay: &point.replay,
         duration: RestoreDuration::estimate(&inventory.backups, &point.stored, point.replay.applied),
         window: window.as_ref(),
         further_window: point.further_window.as_ref(),
         ignores_other_state_uuids: args.restore_point.backup.is_none() && has_other_state_uuids,
+        non_innodb_warning: format_non_innodb_warning(
+            &manifest.non_innodb_tables,
+            context.connect_to_server().ok().as_mut(),
+        ),
         peers: &peers,
     };
     if args.json {
@@ -62,7 +67,7 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
             if let Err(refusal) = cluster.check_confirmation(given) {
                 return Ok(print_refusal(&refusal));
             }
-            let accept_missing = args.accept_missing.clone();
+            let accept_missing = args.accept_missing.iter().map(|name| resolve_member_name(cluster, name)).collect();
             let consent = RestoreConsent { stop_cluster: args.stop_the_cluster, accept_missing };
             let exit = restore_cluster(context, &point, &consent)?;
             // A restore of the cluster's own backup leaves no cluster to replicate from.
@@ -88,7 +93,7 @@ pub(crate) fn restore_cluster(
     context.run_exclusively(BackupTask::Restore, || {
         print_line!("Restoring into a staging directory. Nothing is changed until that is done.");
         let data = unpack_and_replay_to_restore_point(context, point)?;
-        let (position, events) = assign_new_state_uuid(context, &data, point.gtids.highest_sequence())?;
+        let (position, review) = assign_new_state_uuid(context, &data, point.gtids.highest_sequence())?;
         sync_filesystem(&data.path)?;
         let size_bytes = DataDir::new(&data.path).estimate_sst_size_bytes()?;
         let restored = StagedRestore {
@@ -99,13 +104,7 @@ pub(crate) fn restore_cluster(
         };
         let result =
             bootstrap_from_backup(&context.member, &context.config.log_dir, &restored, consent, &FullReportRecorder);
-        if !events.is_empty() {
-            print_wrapped(&format!(
-                "These events are disabled in the restored data: {}. To enable one, have its owner run \
-                 `ALTER EVENT name ENABLE` on one member.",
-                events.join(", ")
-            ));
-        }
+        review.notes().iter().for_each(|note| print_wrapped(note));
         result
     })
 }

@@ -26,11 +26,19 @@ pub(crate) fn unpack_and_replay_to_restore_point(
     Ok(data)
 }
 
+/// Resolves the restore point of `dump` or `unpack`. Unlike a restore, they lose nothing by leaving out binlogs, and an
+/// operator who names only a backup wants the data of that time.
+pub(crate) fn resolve_extract_source(context: &BackupContext, args: &RestorePointArgs) -> Result<RestorePoint> {
+    let names_only_a_backup = args.backup.is_some() && recovery_request(args).is_none();
+    let args = RestorePointArgs { no_binlogs: args.no_binlogs || names_only_a_backup, ..args.clone() };
+    RestorePoint::from_args(&context.repository, &args, Some(context.spool_dir()))
+}
+
 /// Describes the restore point on standard error, so that the operator can check it before the slow steps.
-pub(crate) fn print_extract_source(context: &BackupContext, point: &RestorePoint, args: &RestorePointArgs) {
+pub(crate) fn print_extract_source(context: &BackupContext, point: &RestorePoint) {
     let backup = &point.stored.manifest;
     eprintln!("{}", wrap_indented("", &format!("Reading backup {}. The cluster is not changed.", backup.name)));
-    eprintln!("{}", render_target_transactions(backup, recovery_request(args).target, &point.replay));
+    eprintln!("{}", render_target_transactions(backup, point.target, &point.replay));
     if let Some(window) = &point.further_window {
         eprintln!("{}", render_further_window_note(window));
     }
@@ -43,9 +51,9 @@ pub(crate) fn print_extract_source(context: &BackupContext, point: &RestorePoint
 pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Result<ProgramExit> {
     let destination = context.member.mariadb.data_dir.with_extension("unpacked");
     ensure!(!destination.exists(), "{} exists already", destination.display());
-    let point = RestorePoint::from_args(&context.repository, args, Some(context.spool_dir()))?;
+    let point = resolve_extract_source(context, args)?;
     context.run_exclusively(BackupTask::Restore, || {
-        print_extract_source(context, &point, args);
+        print_extract_source(context, &point);
         let data = unpack_and_replay_to_restore_point(context, &point)?;
         sync_filesystem(&data.path)?;
         rename_durably(&data.path, &destination)?;

@@ -2,11 +2,14 @@
 
 pub mod json;
 pub mod restore_preview;
+pub(crate) mod restore_review;
 
 use std::collections::BTreeSet;
 
 use galera::uuid::Uuid;
 use host::print_line;
+use host::sql::unsupported_tables::summarize_table_files;
+use mysql::Conn;
 use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use protocol::format::format_bytes;
 use protocol::types::unsupported_tables::TableCountWithExamples;
@@ -16,6 +19,7 @@ use crate::binlog::archived_transaction::ArchivedTransaction;
 use crate::repository::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use crate::rules::coverage::BackupReach;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
+use crate::table_argument::format_name;
 use crate::tables::checks::format_table_list;
 
 /// Prints a message to standard output, wrapped to the terminal width.
@@ -56,13 +60,14 @@ pub(crate) fn render_target_transactions(
 }
 
 /// Formats the warning that non-InnoDB `tables` may lack rows; `None` if there are no tables. The names are in the form
-/// of `BackupManifest::non_innodb_tables`.
-pub(crate) fn format_non_innodb_warning(tables: &[String]) -> Option<String> {
-    let unique: BTreeSet<String> = tables.iter().cloned().collect();
+/// of `BackupManifest::non_innodb_tables`, and stay so unless there is a `server` to decode them.
+pub(crate) fn format_non_innodb_warning(tables: &[String], server: Option<&mut Conn>) -> Option<String> {
+    let unique: Vec<String> = tables.iter().cloned().collect::<BTreeSet<_>>().into_iter().collect();
+    let decoded = server.and_then(|server| summarize_table_files(server, unique.clone()).ok());
     (!unique.is_empty()).then(|| {
         format!(
             "rows can be missing from tables that did not use InnoDB when they were written: {}.",
-            TableCountWithExamples::from_names(unique.into_iter().collect())
+            decoded.unwrap_or_else(|| TableCountWithExamples::from_names(unique))
         )
     })
 }
@@ -105,14 +110,15 @@ pub(crate) fn render_recovery_window(window: &RecoveryWindow, current_uuids: &[U
 }
 
 /// Renders a backup's metadata as labeled lines.
-fn render_backup_details(stored: &StoredBackup) -> [String; 5] {
+pub(crate) fn render_backup_details(stored: &StoredBackup) -> [String; 5] {
     const MAX_DATABASES_LISTED: usize = 8;
     let StoredBackup { manifest, verification } = stored;
     let encryption = if manifest.recipients.is_empty() { "not encrypted" } else { "encrypted" };
-    let databases = match manifest.databases.split_at_checked(MAX_DATABASES_LISTED) {
+    let names: Vec<_> = manifest.databases.iter().map(|name| format_name(name)).collect();
+    let databases = match names.split_at_checked(MAX_DATABASES_LISTED) {
         Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
         _ if manifest.databases.is_empty() => "NONE: the cluster was empty".into(),
-        _ => manifest.databases.join(", "),
+        _ => names.join(", "),
     };
     let verification_text = match verification {
         None => "not yet".into(),

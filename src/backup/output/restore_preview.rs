@@ -14,7 +14,7 @@ use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
 use super::json::{recovery_window_to_json, transaction_to_json};
-use super::{format_labeled_line, format_non_innodb_warning, render_backup_details, render_target_transactions};
+use super::{format_labeled_line, render_backup_details, render_target_transactions};
 use crate::repository::manifest::{BackupManifest, StoredBackup};
 use crate::rules::abandoned_branch::AbandonedBranch;
 use crate::rules::discarded_data::data_discarded_by_restore;
@@ -36,6 +36,7 @@ pub struct RestorePreview<'a> {
     pub further_window: Option<&'a RecoveryWindow>,
     /// Whether the backup was selected automatically although there are backups with other state UUIDs.
     pub ignores_other_state_uuids: bool,
+    pub non_innodb_warning: Option<String>,
     pub peers: &'a [PeerStatus],
 }
 
@@ -50,8 +51,7 @@ impl Display for RestorePreview<'_> {
             applied => format!("{applied} transactions are applied"),
         };
         lines.push(format_labeled_line("Binlogs", &logs));
-        let non_innodb = format_non_innodb_warning(&backup.manifest.non_innodb_tables);
-        lines.extend(non_innodb.map(|warning| format_labeled_line("WARNING", &warning)));
+        lines.extend(self.non_innodb_warning.iter().map(|warning| format_labeled_line("WARNING", warning)));
         lines.extend(self.abandoned_branch().map(|branch| format_labeled_line("WARNING", &branch.to_string())));
         if self.ignores_other_state_uuids {
             let advice = format!(
@@ -157,7 +157,7 @@ impl RestorePreview<'_> {
     fn confirm_arguments(&self, options: &[String]) -> Vec<String> {
         let mut args = vec![format!("{BACKUP_COMMAND} restore {}", self.backup.manifest.name)];
         args.extend(match self.target {
-            RecoveryTarget::Backup => None,
+            RecoveryTarget::Backup => self.backup.manifest.chain_position.as_ref().map(|_| "--no-binlogs".to_owned()),
             RecoveryTarget::EndOfLogs => Some("--to-end".to_owned()),
             RecoveryTarget::Time(time) => Some(format!("--to-time {}", time.to_string().replace(' ', "T"))),
             RecoveryTarget::Transaction(id) => Some(format!("--to-transaction {id}")),

@@ -17,16 +17,19 @@ use crate::repository::{BackupRepository, SegmentUnreadable};
 use crate::rules::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use crate::rules::recovery_target::{
     ArchiveEnd, RecoveryRequest, RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable, TransactionsAroundId,
-    backups_beyond, earliest_recovery_time, segment_spans, window_beyond_binlogs, window_that_reaches_further,
+    backups_beyond, default_target, earliest_recovery_time, segment_spans, window_beyond_binlogs,
+    window_that_reaches_further,
 };
 use crate::rules::restored_gtids::RestoredGtids;
 
-pub(crate) fn recovery_request(args: &RestorePointArgs) -> RecoveryRequest {
+/// Returns what the operator has asked for; `None` if the arguments name neither a target nor a transaction to skip.
+pub(crate) fn recovery_request(args: &RestorePointArgs) -> Option<RecoveryRequest> {
     let target = (args.to_time.map(RecoveryTarget::Time))
         .or(args.to_transaction.map(RecoveryTarget::Transaction))
         .or(args.before_transaction.map(RecoveryTarget::BeforeTransaction))
-        .unwrap_or(if args.to_end { RecoveryTarget::EndOfLogs } else { RecoveryTarget::Backup });
-    RecoveryRequest { target, skip: args.skip_transaction.iter().copied().collect() }
+        .or(args.no_binlogs.then_some(RecoveryTarget::Backup))
+        .or((args.to_end || !args.skip_transaction.is_empty()).then_some(RecoveryTarget::EndOfLogs))?;
+    Some(RecoveryRequest { target, skip: args.skip_transaction.iter().copied().collect() })
 }
 
 /// Returns the backup called `name`, or without a name the one that [`RecoveryRequest::select_backup`] selects.
@@ -61,6 +64,7 @@ pub(crate) fn archive_gap(error: &anyhow::Error) -> Option<&ArchiveEnd> {
 #[derive(Debug)]
 pub(crate) struct RestorePoint {
     pub stored: StoredBackup,
+    pub target: RecoveryTarget,
     /// The spooled binlog segments up to the recovery target; `None` if there are none, or if they were read only for a
     /// plan.
     pub binlog: Option<SpooledBinlog>,
@@ -96,7 +100,8 @@ impl RestorePoint {
         {
             bail!("cannot restore to {time} UTC. The earliest recovery point is {earliest} UTC");
         }
-        let request = recovery_request(args);
+        let request = recovery_request(args)
+            .unwrap_or_else(|| default_target(&backups, &segments, args.backup.as_deref()).into());
         let stored = select_backup(repository, args.backup.as_deref(), request.clone())?;
         // A transaction to skip can select a backup whose binlogs end early.
         if args.backup.is_none()
@@ -145,6 +150,7 @@ impl RestorePoint {
         let Some(point) = request.replay_start(&stored.manifest).map_err(to_error)? else {
             return Ok(RestorePoint {
                 stored,
+                target: request.target,
                 binlog: None,
                 replay: ReplayPlan::default(),
                 gtids,
@@ -199,7 +205,7 @@ impl RestorePoint {
             last_commit_in_chain(&point.chain, &[], &archived).is_some_and(|end| end.seqno > reached.seqno);
         let replay = planner.finish(&stored.manifest.name, has_later_segments).map_err(to_error)?;
         let binlog = spool.map(BinlogSpool::finish).transpose()?.flatten();
-        Ok(RestorePoint { stored, binlog, replay, gtids, further_window: None })
+        Ok(RestorePoint { stored, target: request.target, binlog, replay, gtids, further_window: None })
     }
 }
 

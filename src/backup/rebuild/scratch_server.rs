@@ -14,12 +14,14 @@ use host::mariadbd::datadir::DataDir;
 use host::processes::{ProcessHandle, kill_clients_of_socket};
 use host::random::random_uuid;
 use host::sql::heartbeat::commit_marker_transaction;
+use host::sql::seed::list_undeclared_accounts;
 use host::sql::{self, LossyUtf8Column};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
 use crate::context::BackupContext;
 use crate::io_guards::{KillOnDropChild, run_with_stall_timeout};
+use crate::output::restore_review::RestoreReview;
 use crate::rebuild::prepared_datadir::PreparedDatadir;
 use crate::rebuild::tool_errors::server_startup_error;
 
@@ -169,8 +171,7 @@ impl<'a> ScratchServer<'a> {
 }
 
 /// Gives restored data a new state UUID, so that Galera never mistakes a member with the old data for one that is
-/// merely behind or ahead. Returns the new position and the names of the scheduled events that are disabled on every
-/// member.
+/// merely behind or ahead. Returns the new position and what an operator must review in the data.
 ///
 /// Only Galera can write the UUID into InnoDB, so this briefly bootstraps a single-node cluster with a random name.
 /// The same applies to the GTID counter, which is raised to `highest_gtid_sequence`.
@@ -178,7 +179,7 @@ pub(crate) fn assign_new_state_uuid(
     context: &BackupContext,
     data: &PreparedDatadir,
     highest_gtid_sequence: Option<u64>,
-) -> Result<(Position, Vec<String>)> {
+) -> Result<(Position, RestoreReview)> {
     let options = [
         &format!("--wsrep-provider={}", context.config.provider.display()),
         &format!("--wsrep-cluster-name={:.23}", random_uuid()?.to_string()),
@@ -192,7 +193,8 @@ pub(crate) fn assign_new_state_uuid(
         "--binlog-format=ROW",
     ];
     let mut server = ScratchServer::start_with_options(context, data, &options)?;
-    let disabled_events: Vec<String> = server.with_connection(move |server| {
+    let seed_file = context.member.paths.seed_file.clone();
+    let review = server.with_connection(move |server| {
         while sql::query_name_value_pairs(server, "SHOW STATUS LIKE 'wsrep_ready'")?
             .iter()
             .all(|(_, ready)| ready != "ON")
@@ -210,7 +212,10 @@ pub(crate) fn assign_new_state_uuid(
              (SELECT BINARY db, BINARY name FROM mariadb_galera.scheduled_events)"
         );
         let names: Vec<LossyUtf8Column> = server.query(unrecorded).or_else(|_| server.query(disabled))?;
-        Ok(names.into_iter().map(|LossyUtf8Column(name)| name).collect())
+        Ok(RestoreReview {
+            undeclared_accounts: list_undeclared_accounts(server, &seed_file)?,
+            disabled_events: names.into_iter().map(|LossyUtf8Column(name)| name).collect(),
+        })
     })?;
     server.stop()?;
     remove_durably(&data.path.join("galera.cache"))?;
@@ -224,7 +229,7 @@ pub(crate) fn assign_new_state_uuid(
     // This data was not the last to leave the real cluster, so it must not be marked as safe to bootstrap.
     let state = Grastate { safe_to_bootstrap: false, ..state };
     write_atomically(&data.path.join(grastate::FILE_NAME), state.render().as_bytes(), 0o640)?;
-    Ok((position, disabled_events))
+    Ok((position, review))
 }
 
 /// Raises Galera's GTID counter to `sequence`, unless it is at least that high. Binlog replay runs without Galera, so

@@ -202,6 +202,17 @@ impl RecoveryRequest {
     }
 }
 
+/// Returns the target that loses the least: the end of the binlogs, unless the backup has no binlog position. The
+/// backup is the one called `name`, or else the one that reaches furthest.
+pub fn default_target(backups: &[StoredBackup], segments: &[BinlogSegment], name: Option<&str>) -> RecoveryTarget {
+    let furthest = BackupCoverage::new(backups, segments).window.map(|window| window.backup);
+    let name = name.or(furthest.as_deref());
+    match backups.iter().find(|stored| Some(stored.manifest.name.as_str()) == name).and_then(chain_of) {
+        Some(_) => RecoveryTarget::EndOfLogs,
+        None => RecoveryTarget::Backup,
+    }
+}
+
 /// Returns the name of the backup's binlog chain; `None` if the backup has no binlog position.
 pub fn chain_of(stored: &StoredBackup) -> Option<&str> {
     stored.manifest.chain_position.as_ref().map(|point| point.chain.as_str())

@@ -1,13 +1,11 @@
 //! Makes the output of `mariadb-dump` loadable by a user who owns only the target database.
 //!
 //! Only an administrator may name another account as the definer of a trigger, view, routine or event, and
-//! `mariadb-dump` has no option to omit definers. Statements are recognized by the start of their line. Row data never
-//! matches: `mariadb-dump` escapes the line breaks in values, so a line with rows starts with `INSERT` or `(`.
+//! `mariadb-dump` has no option to omit definers. Statements are recognized by the start of their line.
 
 use std::io::{self, BufRead, Read, Write};
 
-/// Maximum number of bytes inspected at the start of a dump line. It exceeds any statement header; a line with rows can
-/// have 1 GiB.
+/// Maximum number of bytes inspected at the start of a dump line. It exceeds any statement header.
 const MAX_HEADER_BYTES: u64 = 4096;
 /// Starts of the lines that define a trigger, an event or a view.
 const DEFINITION_PREFIXES: [&[u8]; 4] = [

@@ -54,7 +54,9 @@ module RandomRestores
     def list_backups = JSON.parse(check!(backup(0, 'list', '--json')).out)
 
     def remove_older_backups
-      list_backups['backups'].drop(1).each { |older| check!(backup(0, 'remove', older['name'])) }
+      list_backups['backups'].drop(1).each do |older|
+        check!(backup(0, 'remove', older['name'], '--confirm-data-loss', 'mariadb-galera'))
+      end
     end
 
     # Restores the whole cluster as an operator does, with the command at the end of the plan.

@@ -91,7 +91,7 @@ module RandomRestores
       backup = sample(@backups)
       started = @ledger.take_while { |entry| entry.seqno_before < backup['seqno'] }
       unless started.any? && started.last.seqno_after > backup['seqno']
-        Target.new([backup['name']], state_after(started))
+        Target.new([backup['name'], '--no-binlogs'], state_after(started))
       end
     end
 

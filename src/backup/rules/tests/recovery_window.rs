@@ -8,7 +8,7 @@ use protocol::backup_status::recovery_window::{RecoveryWindow, WindowBreak};
 use super::*;
 use crate::repository::manifest::{ReplayFailure, ReplayRecord};
 use crate::rules::coverage::BackupCoverage;
-use crate::rules::recovery_target::{RecoveryRequest, RecoveryTarget};
+use crate::rules::recovery_target::{RecoveryRequest, RecoveryTarget, default_target};
 use crate::rules::task_failures;
 
 /// Builds segments from a list such as `1-3 3-5`. A leading `b` puts a segment into a second chain.
@@ -184,6 +184,22 @@ fn to_end_restores_the_backup_that_reaches_furthest() {
         let request = RecoveryRequest::from(RecoveryTarget::EndOfLogs);
         let selected = request.select_backup(&stored, &segments(archived)).unwrap();
         assert_eq!(selected.unwrap().manifest.name, expected, "{case}");
+    });
+}
+
+#[test]
+fn default_target_reaches_as_far_as_the_backup_allows() {
+    let (end, backup_only) = (RecoveryTarget::EndOfLogs, RecoveryTarget::Backup);
+    let rows = [
+        ("1 6", "1-9", None, end, "an archive"),
+        ("1 6", "1-9", Some("1"), end, "an older backup is named"),
+        ("1 6", "1-2 4-9", Some("1"), end, "a gap is refused instead of being left out"),
+        ("1", "", None, end, "nothing has been archived yet"),
+        ("n1 6", "6-9", Some("1"), backup_only, "the named backup has no binlog position"),
+        ("1 n6", "1-4", None, backup_only, "the archive ends before such a backup"),
+    ];
+    check_all_rows(rows, |(stored, archived, name, expected, case)| {
+        assert_eq!(default_target(&backups(stored), &segments(archived), name), expected, "{case}");
     });
 }
 

@@ -1,0 +1,139 @@
+//! The `dump` command: writes a database or some tables from a backup to standard output as SQL.
+
+use std::fs::{File, Permissions};
+use std::io::{BufWriter, IsTerminal};
+use std::os::fd::AsFd;
+use std::os::unix::fs::PermissionsExt;
+
+use anyhow::{Context, Result};
+use host::config::ConfigError;
+use host::program::progress_meter::ProgressMeter;
+use host::sql::unsupported_tables::find_non_innodb_tables;
+use protocol::backup_status::member_status::BackupTask;
+use protocol::exit_codes::ProgramExit;
+use protocol::types::unsupported_tables::TableCountWithExamples;
+
+use crate::args::DumpArgs;
+use crate::commands::unpack::{print_extract_source, resolve_extract_source, unpack_and_replay_to_restore_point};
+use crate::context::BackupContext;
+use crate::output::{format_non_innodb_warning, print_wrapped};
+use crate::rebuild::scratch_server::ScratchServer;
+use crate::sql_dump::DumpSelection;
+use crate::sql_dump::stored_objects::{dump_commands, write_stored_objects};
+use crate::sql_dump::tables::{DumpedObject, ObjectKind, select_objects, write_tables};
+use crate::table_argument::format_name;
+
+/// Writes an SQL dump to standard output, and all messages to standard error.
+pub fn dump_tables(context: &BackupContext, args: &DumpArgs) -> Result<ProgramExit> {
+    let selection = parse_selection(args).map_err(ConfigError::new)?;
+    let output = reserve_stdout()?;
+    let point = resolve_extract_source(context, &args.target)?;
+    context.run_exclusively(BackupTask::Restore, || {
+        print_extract_source(context, &point);
+        let data = unpack_and_replay_to_restore_point(context, &point)?;
+
+        // The binlogs may have converted some of the backup's tables to InnoDB, and created others.
+        let mut non_innodb = find_non_innodb_tables(&data.path).context("could not list the restored tables")?;
+        non_innodb.extend_from_slice(&point.stored.manifest.non_innodb_tables);
+        non_innodb.retain(|file| may_include_file(&selection, file));
+        let mut server = ScratchServer::start(context, &data)?;
+        let warning = server.with_connection(move |server| Ok(format_non_innodb_warning(&non_innodb, Some(server))))?;
+        if let Some(warning) = warning {
+            print_wrapped(&format!("Warning: {warning}"));
+        }
+
+        write_dump(context, &mut server, &selection, output)?;
+        Ok(ProgramExit::Done)
+    })
+}
+
+fn parse_selection(args: &DumpArgs) -> Result<DumpSelection, String> {
+    let database = args.database.trim();
+    let unquoted = database.strip_circumfix('`', '`').map(|name| name.replace("``", "`"));
+    Ok(DumpSelection {
+        database: unquoted.unwrap_or_else(|| database.to_owned()),
+        tables: args.table.iter().map(|name| name.parse()).collect::<Result<_, _>>()?,
+        with_history: !args.skip_history,
+        with_triggers: !args.skip_triggers,
+    })
+}
+
+/// Returns whether the dump may include `file`, which is `database/table` in the encoding of file names. That encoding
+/// replaces special characters with a sequence that starts with `@`.
+fn may_include_file(selection: &DumpSelection, file: &str) -> bool {
+    let Some((database, table)) = file.split_once('/') else { return false };
+    let may_be = |file_name: &str, name: &str| file_name.eq_ignore_ascii_case(name) || file_name.contains('@');
+    let mut readings = selection.tables.iter().flat_map(|argument| argument.readings());
+    let may_be_selected = selection.tables.is_empty() || readings.any(|(_, name)| may_be(table, &name));
+    may_be(database, &selection.database) && may_be_selected
+}
+
+/// Makes the file to which standard output is redirected private to its owner. The shell has created it as root, so this
+/// must run before root is dropped.
+pub(crate) fn restrict_output_file() -> Result<()> {
+    let output = File::from(std::io::stdout().as_fd().try_clone_to_owned()?);
+    if output.metadata()?.is_file() {
+        output.set_permissions(Permissions::from_mode(0o600)).context("could not make the dump's file private")?;
+    }
+    Ok(())
+}
+
+/// Returns the only handle to standard output. Whatever this process or its children print afterwards goes to standard
+/// error, so no message can end up in the dump.
+fn reserve_stdout() -> Result<File> {
+    let output = std::io::stdout().as_fd().try_clone_to_owned().context("could not duplicate standard output")?;
+    nix::unistd::dup2_stdout(std::io::stderr()).context("could not redirect messages to standard error")?;
+    Ok(output.into())
+}
+
+fn write_dump(
+    context: &BackupContext,
+    server: &mut ScratchServer,
+    selection: &DumpSelection,
+    output: File,
+) -> Result<()> {
+    // A meter would garble a dump that is shown on the same terminal.
+    let meter = (!output.is_terminal()).then(|| ProgressMeter::for_activity("Writing the dump"));
+    let (selected, mut output) = (selection.clone(), BufWriter::new(output));
+    let (objects, mut output) = server.with_connection(move |server| {
+        let objects = select_objects(server, &selected).context("cannot dump from the data at this recovery target")?;
+        write_tables(server, &objects, selected.with_history, &mut output)?;
+        Ok((objects, output))
+    })?;
+    let (log, log_path) = context.create_tool_log("mariadb-dump")?;
+    let mut commands = dump_commands(selection, &objects, || {
+        let mut command = server.client_command("mariadb-dump");
+        command.stderr(log.try_clone()?);
+        Ok(command)
+    })?;
+    let replaced_definers: usize = server.run_with_stall_and_disk_watchdog("the dump", move || {
+        commands.iter_mut().map(|command| write_stored_objects(command, &log_path, &mut output)).sum()
+    })?;
+    drop(meter);
+    print_history_note(&objects, selection.with_history);
+    if replaced_definers > 0 {
+        print_wrapped(&format!(
+            "Note: the user who loads this dump becomes the definer of its triggers, views, routines and events \
+             ({replaced_definers} in total). They will run with that user's privileges."
+        ));
+    }
+    Ok(())
+}
+
+/// Says whether the dump includes the history of its system-versioned tables, if it has any.
+fn print_history_note(objects: &[DumpedObject], with_history: bool) {
+    let versioned = objects.iter().filter(|object| object.kind == ObjectKind::VersionedTable);
+    let tables: Vec<_> = versioned.map(|object| format_name(&object.name)).collect();
+    if tables.is_empty() {
+        return;
+    }
+    let tables = TableCountWithExamples::from_names(tables);
+    print_wrapped(&if with_history {
+        format!(
+            "Note: the dump includes the history of these system-versioned tables: {tables}. The user who loads it \
+             needs the BINLOG REPLAY privilege. To dump only the current rows, add --skip-history."
+        )
+    } else {
+        format!("Note: the dump has only the current rows of these system-versioned tables: {tables}.")
+    });
+}

@@ -151,7 +151,9 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     expect(wait_warning('BackupRepositoryFault', /failed to authenticate/))
       .to match(/3 files, such as .* are ignored, because they are forged/)
     expect(backup_warnings.grep(/failed to remove/)).to eq([])
-    expect(error_text(expect_success(backup(0, 'remove', '29990101T000000Z-mysql-0'))))
+    expect(backup(0, 'remove', '29990101T000000Z-mysql-0').status).to eq(3)
+    removed = backup(0, 'remove', '29990101T000000Z-mysql-0', '--confirm-data-loss', 'mariadb-galera')
+    expect(error_text(expect_success(removed)))
       .to include('backup 29990102T000000Z-mysql-0 did not match')
   end
 
@@ -217,7 +219,7 @@ RSpec.describe 'an untrusted or shared backup repository', type: :cluster do
     expect(File.dirname(archive_table("#{deployment}_later"))).to end_with(claimed)
     wait('the failures to clear') { failures.empty? }
     expect(Dir["#{repository}/**/*"]).to include(*files)
-    expect_success(backup(0, 'remove', name))
+    expect_success(backup(0, 'remove', name, '--confirm-data-loss', 'mariadb-galera'))
     expect(backup_names).to eq([claimed])
   end
 end

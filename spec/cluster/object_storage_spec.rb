@@ -137,7 +137,7 @@ RSpec.describe 'backups in object storage', type: :cluster do
       name = take
       key = data_key(name)
       take
-      backup_when_idle('remove', name) if store.keys.include?(key)
+      backup_when_idle('remove', name, '--confirm-data-loss', 'mariadb-galera') if store.keys.include?(key)
       expect(store.request_log).to include("DELETE /#{key}")
       expect(store.keys).not_to include(key)
       expect(store.retained_keys).to include(key)

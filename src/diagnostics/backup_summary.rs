@@ -92,7 +92,7 @@ fn recovery_target_option(window: &RecoveryWindow, backup: &BackupSummary) -> St
         Some(WindowBreak::ReplayFailed { transaction, .. }) => format!(" --before-transaction {transaction}"),
         Some(WindowBreak::MissingSegment { after } | WindowBreak::UnreadableSegment { after, .. }) => {
             let has_usable_binlogs = after.seqno > backup.position.seqno();
-            if has_usable_binlogs { format!(" --to-transaction {}", after.seqno) } else { String::new() }
+            if has_usable_binlogs { format!(" --to-transaction {}", after.seqno) } else { " --no-binlogs".into() }
         }
     }
 }

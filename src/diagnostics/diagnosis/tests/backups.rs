@@ -184,7 +184,7 @@ fn restore_advice_stops_at_a_break() {
         (true, None, " --to-end"),
         (true, Some(WindowBreak::BinlogsWithoutBackup { chain: "other".into() }), " --to-end"),
         (true, Some(missing_segment_after(8)), " --to-transaction 8"),
-        (true, Some(missing_segment_after(5)), ""),
+        (true, Some(missing_segment_after(5)), " --no-binlogs"),
         (true, Some(replay_failed), " --before-transaction 8.2"),
     ];
     check_all_rows(rows, |(has_binlogs, window_break, target)| {

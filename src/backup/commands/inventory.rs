@@ -26,7 +26,8 @@ use crate::rules::removal::removal_risk;
 /// Warns on stderr if another member reports a backup that this member cannot read. By default, each member stores
 /// backups on its own disk.
 pub(crate) fn warn_about_backups_on_other_members(context: &BackupContext) -> Result<()> {
-    let (local, mut peers) = (context.repository.inventory()?.backups, context.poll_members());
+    let (local, mut peers) =
+        (context.repository.inventory()?.backups_ignoring_unusable().to_vec(), context.poll_members());
     peers.retain(|peer| peer.member.name != context.member.instance);
     let elsewhere = ClusterBackupStatus::from_observations(peers.iter().filter_map(PeerStatus::observation))
         .and_then(|status| status.newest_matching(|backup| local.iter().all(|own| own.manifest.name != backup.name)));
@@ -65,11 +66,16 @@ pub(crate) fn warn_about_ignored_files(context: &BackupContext) -> Result<()> {
 /// Prints the recovery window and all backups in the repository, newest first.
 pub fn list_backups(context: &BackupContext, json: bool) -> Result<ProgramExit> {
     let (inventory, segments) = context.repository.inventory_with_segments()?;
-    let coverage = BackupCoverage::new(&inventory.backups, &segments).with_epochs(&context.epoch_history());
+    let coverage =
+        BackupCoverage::new(inventory.backups_ignoring_unusable(), &segments).with_epochs(&context.epoch_history());
     let reach = |stored: &StoredBackup| coverage.reach_of(&stored.manifest.name);
     if json {
-        let backups: Vec<_> =
-            inventory.backups.iter().rev().map(|stored| backup_to_json(stored, reach(stored))).collect();
+        let backups: Vec<_> = inventory
+            .backups_ignoring_unusable()
+            .iter()
+            .rev()
+            .map(|stored| backup_to_json(stored, reach(stored)))
+            .collect();
         let repository = context.repository.location();
         let window = coverage.window.as_ref().map(recovery_window_to_json);
         print_line!(
@@ -83,13 +89,17 @@ pub fn list_backups(context: &BackupContext, json: bool) -> Result<ProgramExit> 
         );
         return Ok(ProgramExit::Done);
     }
-    print_wrapped(&format!("Backups in {}: {}. Times are in UTC.", context.repository, inventory.backups.len()));
+    print_wrapped(&format!(
+        "Backups in {}: {}. Times are in UTC.",
+        context.repository,
+        inventory.backups_ignoring_unusable().len()
+    ));
     let current_uuids =
         current_state_uuid_candidates(context.poll_members().iter().filter_map(PeerStatus::observation));
     if let Some(window) = &coverage.window {
         print_line!("{}", render_recovery_window(window, &current_uuids));
     }
-    for stored in inventory.backups.iter().rev() {
+    for stored in inventory.backups_ignoring_unusable().iter().rev() {
         print_line!("\n{}", render_backup_entry(stored, reach(stored), &current_uuids));
     }
     for (name, reason) in &inventory.unreadable {
@@ -112,9 +122,9 @@ pub fn remove_backup(context: &BackupContext, name: &str, confirmation: Option<&
         return Ok(print_refusal(&refusal));
     }
     if confirmation.is_none()
-        && let Some(risk) = removal_risk(&inventory.backups, name)
+        && let Some(risk) = removal_risk(inventory.backups_ignoring_unusable(), name)
     {
-        if let Some(stored) = inventory.backups.iter().find(|stored| stored.manifest.name == name) {
+        if let Some(stored) = inventory.backups_ignoring_unusable().iter().find(|stored| stored.manifest.name == name) {
             print_line!("{name}\n{}\n", render_backup_details(stored).join("\n"));
         }
         let exit = print_refusal(&format!("backup {name} may be the last copy of its data: {risk}"));

@@ -34,16 +34,19 @@ pub fn run_restore(context: &BackupContext, args: &RestoreArgs, options: &[Strin
     ensure_same_release_series(context, &point.stored.manifest)?;
     let (inventory, segments) = context.repository.inventory_with_segments()?;
     let manifest = &point.stored.manifest;
-    let window = BackupCoverage::new(&inventory.backups, &segments).window_of(&manifest.name, &segments);
-    let has_other_state_uuids =
-        inventory.backups.iter().any(|stored| stored.manifest.position.state_uuid() != manifest.position.state_uuid());
+    let window =
+        BackupCoverage::new(inventory.backups_ignoring_unusable(), &segments).window_of(&manifest.name, &segments);
+    let has_other_state_uuids = inventory
+        .backups_ignoring_unusable()
+        .iter()
+        .any(|stored| stored.manifest.position.state_uuid() != manifest.position.state_uuid());
     let plan = RestorePreview {
         cluster,
         local_member: &context.member.instance,
         backup: &point.stored,
         target: point.target,
         replay: &point.replay,
-        duration: RestoreDuration::estimate(&inventory.backups, &point.stored, point.replay.applied),
+        duration: RestoreDuration::estimate(inventory.backups_ignoring_unusable(), &point.stored, point.replay.applied),
         window: window.as_ref(),
         further_window: point.further_window.as_ref(),
         ignores_other_state_uuids: args.restore_point.backup.is_none() && has_other_state_uuids,

@@ -52,7 +52,7 @@ pub fn list_transactions(context: &BackupContext, args: &TransactionsArgs) -> Re
     {
         print_note(&format!("This list starts at {}, because the backup has all earlier transactions.", point.time));
     }
-    let backups = context.repository.inventory()?.backups;
+    let backups = context.repository.inventory()?.backups_ignoring_unusable().to_vec();
     let older: Vec<_> =
         backups.iter().take_while(|other| other.manifest.name != stored.manifest.name).cloned().collect();
     if args.backup.is_none()

@@ -42,10 +42,12 @@ pub(crate) fn select_backup(
     if let Some((name, reason)) = name.and_then(|name| inventory.unreadable.get_key_value(name)) {
         bail!("backup {name} is unusable: {reason}");
     }
-    let backups = inventory.backups;
     let found = match name {
-        Some(name) => backups.iter().find(|stored| stored.manifest.name == name),
-        None => request.into().select_backup(&backups, &repository.list_segments(None)?).map_err(anyhow::Error::msg)?,
+        Some(name) => inventory.backups_ignoring_unusable().iter().find(|stored| stored.manifest.name == name),
+        None => request
+            .into()
+            .select_backup(inventory.backups_up_to_newest()?, &repository.list_segments(None)?)
+            .map_err(anyhow::Error::msg)?,
     };
     found.cloned().with_context(|| {
         format!("there is no backup {}in {repository}", name.map_or("".into(), |name| format!("{name} ")))
@@ -93,7 +95,7 @@ impl RestorePoint {
         if let (None, Some((name, reason))) = (&args.backup, inventory.unreadable.last_key_value()) {
             bail!("backup {name} is unusable: {reason}. To use another backup, specify its name");
         }
-        let backups = inventory.backups;
+        let backups = inventory.backups_ignoring_unusable().to_vec();
         if let Some(time) = args.to_time
             && let Some(earliest) = earliest_recovery_time(&backups)
             && time < earliest

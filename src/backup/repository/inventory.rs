@@ -13,8 +13,8 @@ use crate::rules::retention::is_in_future;
 /// The backups found in the repository, grouped by completeness.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BackupInventory {
-    /// The cluster's usable backups, oldest first. The last one is not necessarily the newest backup.
-    pub backups: Vec<StoredBackup>,
+    /// The cluster's usable backups, oldest first. Private, so that each caller decides what the others mean.
+    pub(super) backups: Vec<StoredBackup>,
     /// Complete backups of clusters with other names, oldest first.
     pub foreign: Vec<StoredBackup>,
     /// Name of the cluster that took the newest backup; `None` if there is no backup.

@@ -333,6 +333,8 @@ fn unusable_backup_is_never_overlooked_if_it_may_be_the_newest() {
         let inventory = repository().inventory().unwrap();
         let error = inventory.backups_up_to_newest().unwrap_err().to_string();
         assert!(error.contains("backup 5 may be the newest") && error.contains(reason), "{error}");
+        let error = RestorePoint::from_args(&repository(), &RestorePointArgs::default(), None).unwrap_err().to_string();
+        assert!(error.contains("backup 5") && error.contains(reason), "{error}");
         assert!(inventory.unfinished.is_empty(), "{reason}: the next backup would delete it");
         repository().prune_binlogs().unwrap_err();
 

@@ -39,6 +39,14 @@ RSpec.describe 'the outcome of a statement', :gate, :patched do
     with_servers(options: %w[--wsrep-mode=STRICT_REPLICATION,REQUIRED_PRIMARY_KEY,DISALLOW_LOCAL_GTID])
     it_plays scripts.fetch('the default guard settings')
 
+    it 'leaves no password in an error log if the statement fails' do
+      ['admin> CREATE USER present', "admin> CREATE USER present IDENTIFIED BY 'hunter2' --> 1396",
+       "admin> ALTER USER missing IDENTIFIED BY 'hunter2' --> 1396",
+       "admin> GRANT SELECT ON test.missing TO present IDENTIFIED BY 'hunter2' --> 1146"].each { |line| play(line) }
+      expect(@servers.standby.error_log(0)).to include('Operation ALTER USER failed')
+      expect(@servers.members.map { |it| it.error_log(0).lines.grep(/hunter2/) }).to all(be_empty)
+    end
+
     # These servers cannot copy their files, so only an IST can bring the standby up to date.
     it 'reaches a member that was down, even if the statement failed after an effect' do
       ['CREATE TABLE dropped (id INT PRIMARY KEY)', 'CREATE TABLE replaced (id INT PRIMARY KEY)',

@@ -139,6 +139,15 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     end
   end
 
+  it 'keeps clients from setting the time of a transaction only if a backup job archives the binary log' do
+    local = { 'mounted_at' => '/var/vcap/store' }
+    backups = [local, { 'mounted_at' => '/mnt/share', 'archive_binlogs' => false }, { 'mounted_at' => '/mnt/share' },
+               local.merge('s3' => { 'bucket' => 'b' })]
+    with_backup = backups.map { |it| links.merge('backup' => { 'instances' => members, 'properties' => it }) }
+    expect([links, *with_backup].map { |it| mysqld({}, links: it)['secure_timestamp'] })
+      .to eq([nil, nil, nil, 'SUPER', 'SUPER'])
+  end
+
   describe 'members' do
     it 'find their own instance by ID, not by address or index' do
       same_address = members.map { |m| m.merge('address' => '10.0.0.9') }

@@ -13,7 +13,7 @@ use host::log;
 use host::mariadbd::datadir::DataDir;
 use host::processes::{ProcessHandle, kill_clients_of_socket};
 use host::random::random_uuid;
-use host::sql::heartbeat::commit_marker_transaction;
+use host::sql::gtid_counter::{first_sequence_at, raise_gtid_counter};
 use host::sql::seed::list_undeclared_accounts;
 use host::sql::{self, LossyUtf8Column};
 use mysql::Conn;
@@ -174,7 +174,8 @@ impl<'a> ScratchServer<'a> {
 /// merely behind or ahead. Returns the new position and what an operator must review in the data.
 ///
 /// Only Galera can write the UUID into InnoDB, so this briefly bootstraps a single-node cluster with a random name.
-/// The same applies to the GTID counter, which is raised to `highest_gtid_sequence`.
+/// The same applies to the GTID counter, which is raised above the numbers of the restored and the discarded
+/// transactions. A commit stores it in InnoDB, from where an SST passes it to the other members.
 pub(crate) fn assign_new_state_uuid(
     context: &BackupContext,
     data: &PreparedDatadir,
@@ -201,9 +202,8 @@ pub(crate) fn assign_new_state_uuid(
         {
             std::thread::sleep(Duration::from_millis(100));
         }
-        if let Some(sequence) = highest_gtid_sequence {
-            raise_gtid_counter(server, sequence).context("could not raise the GTID counter")?;
-        }
+        let now = first_sequence_at(host::clock::unix_time_secs());
+        raise_gtid_counter(server, highest_gtid_sequence.unwrap_or_default().max(now))?;
         // Appliers and binlog replay mark an event SLAVESIDE_DISABLED. The agents resume those that have a record. The
         // table of records exists only if the event scheduler was in use.
         let disabled = "SELECT CONCAT(db, '.', name) FROM mysql.event WHERE status = 'SLAVESIDE_DISABLED'";
@@ -230,16 +230,4 @@ pub(crate) fn assign_new_state_uuid(
     let state = Grastate { safe_to_bootstrap: false, ..state };
     write_atomically(&data.path.join(grastate::FILE_NAME), state.render().as_bytes(), 0o640)?;
     Ok((position, review))
-}
-
-/// Raises Galera's GTID counter to `sequence`, unless it is at least that high. Binlog replay runs without Galera, so
-/// the counter is still that of the backup. A commit stores it in InnoDB, from where an SST passes it to other members.
-fn raise_gtid_counter(server: &mut Conn, sequence: u64) -> mysql::Result<()> {
-    /// MariaDB's error for a value that is not above the counter.
-    const ER_WRONG_VALUE_FOR_VAR: u16 = 1231;
-    match server.query_drop(format!("SET SESSION wsrep_gtid_seq_no = {sequence}")) {
-        Ok(()) => commit_marker_transaction(server),
-        Err(mysql::Error::MySqlError(error)) if error.code == ER_WRONG_VALUE_FOR_VAR => Ok(()),
-        Err(error) => Err(error),
-    }
 }

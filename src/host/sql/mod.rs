@@ -2,6 +2,7 @@
 //! Each operation opens a new connection and has a timeout.
 
 pub mod admin_port;
+pub mod gtid_counter;
 pub mod heartbeat;
 mod privileges;
 pub mod seed;

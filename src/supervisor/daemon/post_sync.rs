@@ -9,6 +9,7 @@ use host::config::MemberConfig;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::{self, upgrade};
 use host::sql;
+use host::sql::gtid_counter::start_gtids_of_epoch;
 use host::sql::seed::{self, refusal};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::AppliedBeforeViewCheckpoint;
@@ -89,9 +90,12 @@ fn seed_until_outcome_is_clear(config: &MemberConfig) -> Result<Vec<String>, Str
     Err(last_reason)
 }
 
-/// Creates the configured databases and users, and returns the changes.
+/// Creates the configured databases and users, starts the epoch's GTIDs, and returns the changes.
 fn apply_seed_file(config: &MemberConfig) -> Result<Vec<String>> {
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
         .context("could not connect to mariadbd for seeding")?;
-    seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.instance, &config.paths.state_dir)
+    let changes =
+        seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.instance, &config.paths.state_dir)?;
+    start_gtids_of_epoch(&mut connection, config)?;
+    Ok(changes)
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, ensure};
 use galera::node_name::instance_of;
 use host::config::MemberConfig;
+use host::sql::gtid_counter::start_gtids_of_epoch;
 use host::sql::{quote_literal, to_readable_error};
 use protocol::compatibility::{RELEASE, UnknownFormat};
 use protocol::types::writer::{ViewNode, WriterRecord, WriterView};
@@ -97,6 +98,8 @@ impl ServerGate {
                  written_by = '{RELEASE}' WHERE id = 1 AND term = {term} AND @@wsrep_on"
             ),
         };
+        // The supervisor does this too, but perhaps only after the first clients have written.
+        start_gtids_of_epoch(&mut self.connection, config).inspect_err(|_| self.is_broken = true)?;
         let write_sets = self.run(count_write_sets)?;
         self.change_record(&statement, config).context("could not claim the role")?;
         ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");

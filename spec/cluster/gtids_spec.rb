@@ -1,0 +1,56 @@
+# frozen_string_literal: true
+
+require_relative 'support/client_load'
+require_relative 'support/writer_helpers'
+
+RSpec.describe 'the GTIDs that a replica sees', :patched, type: :cluster, order: :defined do
+  include WriterHelpers
+  without_gtids = ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.binlog.gtid_mode' => false)
+  ClusterSpec.with_lab(self, 'gtids', ops: ClusterSpec::DEFAULT, properties: without_gtids, rebuild_on_failure: false)
+
+  # Commits a row, and returns the sequence number that all of `members` have logged for it.
+  def next_sequence(members = lab.members)
+    write(current_writer(members), SecureRandom.hex(8))
+    position = 'SET wsrep_sync_wait = 1; SELECT @@gtid_binlog_pos'
+    logged = members.map { |member| value(member, position)[/\b0-1-(\d+)/, 1] }
+    expect(logged).to all(eq(logged.first))
+    Integer(logged.first)
+  end
+
+  it 'become equal by a rolling deploy, on a cluster that has run without them' do
+    write(current_writer, 'before')
+    # A bootstrap continues from the member's binlog, which also counts its local statements.
+    lab.members.each { |member| rows(member, "SET wsrep_on = OFF; #{'FLUSH STATUS;' * 100}") }
+    crash_and_bootstrap
+    counters = lab.members.map { |member| value(member, 'SET wsrep_sync_wait = 1; SELECT WSREP_LAST_SEEN_GTID()') }
+    expect(counters.uniq.size).to be > 1
+
+    lab.deploy(properties: ClusterSpec::CLIENT_PROPERTIES)
+    before = next_sequence
+    expect(ctl(0, 'switchover')).to be_ok
+    expect(next_sequence).to be > before
+  end
+
+  it 'stay equal if the last statement before a bootstrap was not logged' do
+    before = next_sequence
+    rows(current_writer, 'CREATE TABLE IF NOT EXISTS ledger.entries (id INT PRIMARY KEY)')
+    expect_nothing_lost
+    crash_and_bootstrap
+    expect(next_sequence).to be > before
+    expect(lab.members.map { |member| value(member, 'SELECT COUNT(*) FROM mysql.gtid_slave_pos') }).to all(eq('0'))
+  end
+
+  it 'are not used again after a forced bootstrap has discarded their transactions' do
+    lab.monit(0, 'stop', 'mariadb')
+    wait('mysql/0 to stop') { !lab.mariadbd(0) && !supervisor(0) }
+    others = lab.members.drop(1)
+    20.times { |n| rows(current_writer(others), "INSERT INTO ledger.entries VALUES ('lost #{n}')") }
+    discarded = next_sequence(others)
+    lab.power_off(*others)
+    start_all([0])
+    wait_phase(0, 'waiting')
+    missing = others.flat_map { |member| ['--accept-missing', member] }
+    wait('the forced bootstrap', 180) { ctl(0, 'bootstrap', 'mysql/0', *missing, limit: 120).ok? }
+    expect(next_sequence(%w[mysql/0])).to be > discarded
+  end
+end

@@ -104,7 +104,7 @@ RSpec.describe 'dumps, progress and error messages of the backup commands', type
     expect(when_idle { lab.exec(0, 'sh', '-c', script, limit: 240) }.out).to eq("600\n")
   end
 
-  it 'restores every value, default, label, old row version and sequence exactly' do
+  it 'restores every value, default, label, old row version and sequence exactly', :patched do
     version = value(0, 'SELECT VERSION()')
     rows(0, 'CREATE DATABASE extremes CHARACTER SET utf8mb4; GRANT ALL ON extremes.* TO owner')
     expect_success(as_owner('extremes', ExtremeValues.create_sql(version), '--default-character-set=utf8mb4'))

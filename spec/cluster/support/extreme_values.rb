@@ -32,7 +32,8 @@ module ExtremeValues
       ["TEXT CHARSET #{name}", ["X'#{ALL_BYTES}'", "X'#{ALL_BYTES[0, 256]}'"]]
     end,
     'CHAR(2) CHARSET cp932' => %w[X'ED40' X'FA5C' X'5C'], 'CHAR(2) CHARSET utf8mb4' => %w[X'EDA080'],
-    **%w[BINARY(255) VARBINARY(256) TINYBLOB BLOB MEDIUMBLOB].to_h { |type| [type, ["X''", "X'#{ALL_BYTES}'"]] },
+    **%w[BINARY(255) VARBINARY(256) TINYBLOB BLOB MEDIUMBLOB]
+      .to_h { |type| [type, ["X''", "X'#{ALL_BYTES}'", "X'#{ALL_BYTES[0, 256]}'"]] },
     'LONGBLOB' => ['REPEAT(RANDOM_BYTES(1000), 1500)'], 'LONGTEXT' => ["REPEAT(_utf8mb4 X'F09F988027', 500000)"],
     "ENUM('2', '1', '', 'a', 'A')" => %w[0 1 2 3 4 5], "SET('', '2', 'a')" => %w[0 1 2 7],
     "SET(#{(1..64).map { |n| "'m#{n}'" }.join(',')})" => %w[9223372036854775808 18446744073709551615],

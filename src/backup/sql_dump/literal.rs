@@ -13,9 +13,9 @@ pub(super) enum ValueFormat {
     ShortYear,
     /// UTF-8 text, or a type that is printed as ASCII, such as a date or a UUID.
     Text,
-    /// Text in a character set that agrees with UTF-8 only on ASCII.
+    /// A binary string, or text in a character set that agrees with UTF-8 only on ASCII.
     ExtendedAscii,
-    /// Binary data, or text in another character set, whose conversion to UTF-8 can lose bytes.
+    /// A spatial or vector value, or text in another character set, whose conversion to UTF-8 can lose bytes.
     Bytes,
 }
 
@@ -30,9 +30,9 @@ impl ValueFormat {
             "bit" | "enum" | "set" => ValueFormat::Bits,
             "date" | "time" | "datetime" | "timestamp" | "uuid" | "inet4" | "inet6" => ValueFormat::Text,
             "char" | "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => ValueFormat::of_text(character_set),
-            "binary" | "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" | "vector" | "geometry"
-            | "point" | "linestring" | "polygon" | "multipoint" | "multilinestring" | "multipolygon"
-            | "geometrycollection" => ValueFormat::Bytes,
+            "binary" | "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => ValueFormat::ExtendedAscii,
+            "vector" | "geometry" | "point" | "linestring" | "polygon" | "multipoint" | "multilinestring"
+            | "multipolygon" | "geometrycollection" => ValueFormat::Bytes,
             _ => return None,
         })
     }
@@ -109,7 +109,8 @@ mod tests {
             ("char(1)", Some("latin1"), b"\xe9", Some("X'E9'")),
             ("char(1)", Some("ucs2"), b"\0a", Some("X'0061'")),
             ("vector(1)", None, b"\0\0\x80?", Some("X'0000803F'")),
-            ("blob", None, b"", Some("X''")),
+            ("blob", None, b"a\0", Some(r"'a\0'")),
+            ("blob", None, b"a\xff", Some("X'61FF'")),
             ("int(5) unsigned zerofill", None, b"00007", Some("00007")),
             ("xmltype", Some("utf8mb4"), b"", None),
         ];

@@ -81,6 +81,16 @@ RSpec.describe 'automatic recovery', type: :cluster do
       expect(epoch_history(0)).to eq(before)
     end
 
+    it 'keeps the collation of a new database in a power loss', :gate, :patched do
+      rows(1, 'CREATE DATABASE latin COLLATE latin1_german1_ci')
+      write(1, 'after CREATE DATABASE')
+      expect_nothing_lost
+      lab.power_off(0, 1, 2)
+      lab.power_on(0, 1, 2)
+      wait_healthy
+      expect(lab.members.map { |i| value(i, 'USE latin; SELECT @@collation_database') }).to all(eq('latin1_german1_ci'))
+    end
+
     it 'recovers when a survivor without quorum is stopped with SIGTERM before all restart' do
       before = epoch_history(0)
       lab.power_off(0, 1)

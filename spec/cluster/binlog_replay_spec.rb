@@ -110,7 +110,7 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
     expect(expect_success(dump('jump')).out.scan(/^\((\d)\)/).flatten).to eq(%w[1 2 3 4])
   end
 
-  it "replays the revocation of a role from its creator, whom the archiving member's binlog does not name" do
+  it 'replays the revocation of a role from its creator' do
     start_from_new_backup
     rows(0, 'CREATE ROLE reporting; REVOKE reporting FROM vcap@localhost')
     rows(0, 'CREATE DATABASE sales; CREATE TABLE sales.t (id INT PRIMARY KEY); INSERT INTO sales.t VALUES (4711)')

@@ -77,7 +77,7 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
     expect(members_that_opened_trap_view).to eq([])
   end
 
-  # A power loss soon after CREATE DATABASE leaves the files in these states.
+  # On Debian's server, a power loss soon after CREATE DATABASE leaves the files in these states.
   it 'reports an empty or missing db.opt only if that changes the options of the database' do
     rows(2, 'CREATE DATABASE emptied; CREATE DATABASE removed; CREATE DATABASE latin CHARACTER SET latin1')
     lab.stop('mysql/2')

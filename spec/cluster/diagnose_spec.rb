@@ -115,7 +115,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(out.lines.last).to eq("Status:   HEALTHY. 3 of 3 members synced; tolerates 1 failure.\n")
     member_row = %r{mysql/1 #{lab.address(1)} z2 (writer|standby) Synced \d+ 0 0 \d+%}
     expect(ctl(0, 'status').text)
-      .to match(%r{\ACluster: galera in mariadb-galera \(MariaDB \d+\.\d+\.\d+\), release \S+ Status: HEALTHY.* #{member_row}})
+      .to match(/\ACluster: galera in mariadb-galera \(MariaDB [\d.]+\), release \S+ Status: HEALTHY.* #{member_row}/)
     results = lab.run_errand('diagnose')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)

@@ -47,6 +47,16 @@ RSpec.describe 'the outcome of a statement', :gate, :patched do
       expect(@servers.members.map { |it| it.error_log(0).lines.grep(/hunter2/) }).to all(be_empty)
     end
 
+    it 'logs the creator of a role, who must get it in a replay too' do
+      ['admin> CREATE ROLE first', 'admin> CREATE ROLE `sec ond` ; -- a comment',
+       'admin> /*!100000 CREATE ROLE third */', 'admin> CREATE ROLE fourth WITH ADMIN first'].each { |line| play(line) }
+      logged = @servers.members.map do |member|
+        events = member.query("SHOW BINLOG EVENTS IN '#{member.query('SHOW MASTER STATUS').dig(0, 0)}'")
+        events.filter_map { |event| event.last[/CREATE ROLE .*WITH ADMIN (\S+)/, 1] }
+      end
+      expect(logged).to all(eq([*['`admin`@`%`'] * 3, 'first']))
+    end
+
     # These servers cannot copy their files, so only an IST can bring the standby up to date.
     it 'reaches a member that was down, even if the statement failed after an effect' do
       ['CREATE TABLE dropped (id INT PRIMARY KEY)', 'CREATE TABLE replaced (id INT PRIMARY KEY)',

@@ -44,6 +44,7 @@ fn has_invalid_statement(connection: &mut Conn, statements: &str) -> mysql::Resu
     }
     connection.query_drop("SET SESSION sql_mode = DEFAULT, lock_wait_timeout = 0")?;
     let is_invalid = statements.split(';').any(|statement| {
+        #[expect(clippy::disallowed_methods, reason = "the limit on prepared statements is not among the errors")]
         let result = connection.prep(statement).and_then(|prepared| connection.close(prepared));
         matches!(result, Err(mysql::Error::MySqlError(error)) if STATEMENT_ERRORS.contains(&error.code))
     });

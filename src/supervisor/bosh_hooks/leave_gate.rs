@@ -40,8 +40,10 @@ impl<'a> LeaveGate<'a> {
             Some(disk) if self.intent.instance_deleted => find_local_backups(disk, &self.config.mariadb.data_dir),
             _ => Vec::new(),
         };
-        let decision = check_leave(&own, &others, self.intent);
-        Ok(decision.and_then(|allowed| check_last_backup(&backups, &others, self.intent).map(|()| allowed)))
+        Ok(match check_leave(&own, &others, self.intent) {
+            Ok(allowed) => check_last_backup(&backups, &others, self.intent).map(|()| allowed),
+            refusal => refusal,
+        })
     }
 
     /// Waits until this member may leave, and passes each new reason for waiting to `report`.

@@ -41,7 +41,8 @@ instance_groups:
         aliases:
         - domain: &members_name members.((deployment_name)).internal
     properties:
-      seeded_databases: [application]
+      seeded_databases:
+      - name: application
       seeded_users:
         application:
           role: schema

@@ -423,6 +423,18 @@ RSpec.describe 'Property validation', type: :rendering do
     expect(%w[ON OFF].map(&check)).to match([[/sets innodb-encrypt-tables/], []])
   end
 
+  it 'rejects server options with which binary logs would be purged unarchived, or not be archived' do
+    check = lambda do |option, given = {}|
+      errors('backup', { 'mounted_at' => '/mnt', 'directory' => '/mnt/backups', **given },
+             links: links(mariadb: { 'additional_my_cnf' => { 'mysqld' => option } }))
+    end
+    harmful = [{ 'expire-logs-days' => 1 }, { 'loose_max_binlog_total_size' => '1G' }, { 'binlog_checksum' => 'NONE' },
+               { 'wsrep_gtid_mode' => false }, { 'gtid_domain_id' => 1 }]
+    expect(harmful.map(&check)).to all(match([/\Aarchive_binlogs: cannot be combined with this \S+ in additional/]))
+    expect(harmful.map { |option| check.call(option, { 'archive_binlogs' => false }) }).to all(be_empty)
+    expect([{ 'expire_logs_days' => 0 }, { 'binlog_checksum' => 'CRC32' }].map(&check)).to all(be_empty)
+  end
+
   it "rejects archive_binlogs unless the repository is outside the members' own disks" do
     with_binlogs = links(mariadb: { 'binlog' => { 'gtid_mode' => true } })
     check = ->(given) { errors('backup', { 'archive_binlogs' => true, **given }, links: with_binlogs) }

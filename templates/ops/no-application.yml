@@ -4,6 +4,6 @@
 - type: remove
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/seeded_users/application
 - type: remove
-  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/seeded_databases/0
+  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/seeded_databases/name=application
 - type: remove
   path: /variables/name=application_password

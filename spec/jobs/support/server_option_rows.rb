@@ -11,7 +11,7 @@ class ServerOptionRows
   ROWS = /(?<=<<'ROWS'\n).*?(?=^ROWS$)/m
   TOOLS = %w[mariadb mariadb-backup mariadb-binlog mariadb-check mariadb-dump].freeze
   # The same rule as in src/host/mariadbd/variables.rs.
-  SIZE_NAME = /size|length|packet|stack|_mem|cache_limit|space_limit|queued/
+  SIZE_NAME = /size|length|concat_max_len|space_usage|log_limit|packet|stack|_mem|cache_limit|space_limit|queued/
   TIME_NAME = /time|interval|delay|sec|days/
   VARIABLES = 'SELECT LOWER(VARIABLE_NAME), VARIABLE_TYPE, NUMERIC_MIN_VALUE, NUMERIC_MAX_VALUE, NUMERIC_BLOCK_SIZE, ' \
               "ENUM_VALUE_LIST, COMMAND_LINE_ARGUMENT, REPLACE(VARIABLE_COMMENT, '\\n', ' ') " \

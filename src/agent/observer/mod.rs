@@ -11,7 +11,6 @@ mod journal_monitor;
 pub mod journal_stats;
 mod memory_counters;
 mod port_probe;
-mod session_defaults;
 mod status_monitor;
 mod supervisor_poller;
 pub mod table_monitor;

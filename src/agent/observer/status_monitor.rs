@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use host::config::MariaDbConfig;
+use host::sql::session_defaults::query_broken_defaults;
 use host::sql::{SqlProberWithFallbackConnection, query_name_value_pairs};
 use mysql::Conn;
 use protocol::rules::session_defaults::BrokenDefault;
@@ -12,7 +13,6 @@ use protocol::types::capacity::Capacity;
 
 use super::flow_control::FlowControlMeter;
 use super::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
-use super::session_defaults::query_broken_defaults;
 use super::write_rate::WriteRateMeter;
 
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);

@@ -11,8 +11,19 @@ use mysql::prelude::Queryable;
 use crate::sql::LossyUtf8Column;
 
 /// A variable whose name has one of these parts, or whose description mentions bytes, is a size.
-const SIZE_NAME_PARTS: [&str; 8] =
-    ["size", "length", "packet", "stack", "_mem", "cache_limit", "space_limit", "queued"];
+const SIZE_NAME_PARTS: [&str; 11] = [
+    "size",
+    "length",
+    "concat_max_len",
+    "space_usage",
+    "log_limit",
+    "packet",
+    "stack",
+    "_mem",
+    "cache_limit",
+    "space_limit",
+    "queued",
+];
 
 /// A global system variable, as a running server describes it.
 #[derive(Debug, Clone, PartialEq)]

@@ -6,6 +6,7 @@ pub mod gtid_counter;
 pub mod heartbeat;
 mod privileges;
 pub mod seed;
+pub mod session_defaults;
 pub mod unsupported_tables;
 pub mod view_guard;
 

@@ -91,8 +91,8 @@ pub fn plan_binlog_purge(
     let archived = count_archived(closed, unarchived_secs);
     let name = |index: usize| files.get(index).map(|file| file.name.clone());
     match archived {
-        0 if excess == 0 => None,
         // One file at a time, until the disk has room again.
+        0 if excess == 0 => name(1).map(BinlogPurge::PurgeUnarchived),
         _ if excess == 0 => name(1).map(BinlogPurge::Purge),
         _ if archived >= excess => name(excess).map(BinlogPurge::Purge),
         0 if host.is_disk_about_to_fill() => name(excess).map(BinlogPurge::PurgeUnarchived),
@@ -126,7 +126,13 @@ mod tests {
             (3, Some(450), 5, Some(AwaitArchive), "the archive is behind"),
             (3, Some(u64::MAX), 5, Some(AwaitArchive), "nothing has been archived"),
             (3, Some(450), 4, Some(PurgeUnarchived("3".into())), "the disk is about to fill"),
-            (6, Some(450), 0, None, "other files fill the disk, and the archive is behind"),
+            (
+                6,
+                Some(450),
+                0,
+                Some(PurgeUnarchived("1".into())),
+                "other files fill the disk, and the archive is behind",
+            ),
             (6, Some(350), 4, Some(Purge("1".into())), "other files fill the disk, and the archive has the oldest"),
             (6, None, 4, Some(Purge("1".into())), "other files fill the disk, and there is no archive"),
         ];

@@ -16,7 +16,8 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
         LeaveRefused::LastBackup(_) => {
             "Run `galera-ctl backup take` and `galera-ctl backup verify` on a member that stays, and try again. To \
              lose the backups instead, run `monit stop backup` on this member, and `galera-ctl backup remove BACKUP` \
-             for each of them"
+             for each of them. If the deployment no longer has the backup job, delete its former `directory` on \
+             this member, such as /var/vcap/store/backups"
         }
         LeaveRefused::WouldNotRestart(_) => {
             "Start them first with `bosh start`. If this deploy has deleted one, run `galera-ctl maintenance on MEMBER \

@@ -5,24 +5,36 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use galera::release_series::ReleaseSeries;
 use host::config::MemberConfig;
 use host::mariadbd::variables::{ServerVariable, query_variables};
+use host::sql::session_defaults::query_broken_defaults;
 use host::{print_line, sql};
 
 use super::option_check::read_my_cnf;
 use super::rejected_options::{ServerOption, parse_server_options};
 
-/// Fails if the local server has changed a value. Passes if no server answers, as when it waits for other members.
+/// Fails if the local server has changed a value, or if applications could not write with it. Passes if no server
+/// answers, as when it waits for other members.
 pub fn ensure_options_in_effect(config: &MemberConfig) -> Result<()> {
     let (server, my_cnf) = (&config.mariadb, read_my_cnf(config)?);
     let options = find_additional_options(&my_cnf, server.series);
     if options.is_empty() {
         return Ok(());
     }
-    match sql::connect(&server.socket, &server.admin_user).and_then(|mut it| query_variables(&mut it)) {
-        Ok(variables) => {
+    let connection = sql::connect(&server.socket, &server.admin_user);
+    match connection.and_then(|mut it| Ok((query_variables(&mut it)?, query_broken_defaults(&mut it)?))) {
+        Ok((variables, broken)) => {
+            let is_from_manifest =
+                |name: &str| variables.get(&name.to_ascii_lowercase()).is_some_and(|it| !it.is_set_at_runtime);
+            if let Some(default) = broken.iter().find(|default| is_from_manifest(&default.variable)) {
+                bail!(
+                    "new sessions cannot write on this member, because {} is {}. Correct additional_my_cnf, and deploy again",
+                    default.variable,
+                    default.value
+                );
+            }
             let changes: Vec<String> = options.iter().filter_map(|it| describe_change(it, &variables)).collect();
             let changes = changes.join("; ");
             ensure!(changes.is_empty(), "{changes}. This member is serving. Correct the manifest, and deploy again");

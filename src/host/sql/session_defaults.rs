@@ -1,14 +1,16 @@
 //! Reads the global settings that [`protocol::rules::session_defaults`] judges.
 
-use host::sql::LossyUtf8Column;
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::rules::session_defaults::{BrokenDefault, SESSION_DEFAULTS, breaks_sessions};
 
+use super::LossyUtf8Column;
+
 /// The errors for an unknown column, wrong syntax, a missing table, an unknown variable and a missing function.
 const STATEMENT_ERRORS: [u16; 5] = [1054, 1064, 1146, 1193, 1305];
 
-pub(super) fn query_broken_defaults(connection: &mut Conn) -> mysql::Result<Vec<BrokenDefault>> {
+/// Returns the global settings that keep new application sessions from writing.
+pub fn query_broken_defaults(connection: &mut Conn) -> mysql::Result<Vec<BrokenDefault>> {
     let variables = || SESSION_DEFAULTS.into_iter().chain(["autocommit"]);
     let columns: Vec<String> = variables().map(|name| format!("@@global.{name}")).collect();
     let row: Option<mysql::Row> = connection.query_first(format!("SELECT {}", columns.join(", ")))?;

@@ -112,7 +112,7 @@ class GuideReader
     case command
     # The lab runs the jobs of the working tree, so there is no tarball to build or upload.
     when 'ci/release', "bosh upload-release #{DEPLOYMENT}.tgz", "export BOSH_DEPLOYMENT=#{DEPLOYMENT}" then nil
-    when /\Abosh deploy (\S+) -v deployment_name=#{DEPLOYMENT}((?: -o \S+)*)\z/
+    when /\Abosh deploy (\S+) -v deployment_name=#{DEPLOYMENT}((?: -o \S+)*)\z/, /\Abosh deploy (current.yml)()\z/
       deploy(local($1), ($2.split - ['-o']).map { |name| local(name) })
     when 'bosh manifest' then manifest.to_yaml
     when %r{\Abosh scp (\S+) (mysql/\d):(\S+)\z} then FileUtils.cp(local($1), @lab.vm($2).path($3)).then { nil }

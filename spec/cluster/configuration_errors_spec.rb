@@ -116,7 +116,7 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
 
     expect { deploy_options.call('{transaction_read_only: ON}') }
       .to raise_error(Lab::Error, /post-start.*new sessions cannot write on this member, because \w+_read_only/m)
-    expect(lab.members.map { |member| value(member, 'SELECT @@global.tx_read_only') }).to contain_exactly('0', '0', '1')
+    expect(lab.members.map { |member| value(member, 'SELECT @@global.tx_read_only') }).to contain_exactly('0', '1')
 
     deploy_options.call('{query_cache_type: OFF, userstat: yes, tmp_table_size: 64MB, long_query_time: 0.5, ' \
                         'default_time_zone: "+01:00", innodb_open_files: 0, query_cache_limit: 2M, sql_mode: ansi}')

@@ -327,12 +327,11 @@ RSpec.describe 'recovery targets if the members count GTIDs differently', type: 
 
   it 'stops at the named transaction after another member has taken over archiving' do
     rows(1, 'CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY)')
-    # Without a binlog, this statement consumes a GTID on every member except the one that runs it.
-    without_guards do
-      rows(1,
-           'USE shop; CREATE TEMPORARY TABLE pattern (id INT PRIMARY KEY); ' \
-           "#{'CREATE TABLE report LIKE pattern; DROP TABLE report; ' * 20}")
-    end
+    rows(1, 'CREATE DATABASE other; CREATE TABLE other.jump (id INT PRIMARY KEY)')
+    # A member that counts in another domain misses a jump of the GTIDs.
+    rows(1, 'SET GLOBAL wsrep_gtid_domain_id = 7')
+    rows(0, "SET wsrep_gtid_seq_no = #{gtid[/\d+$/].to_i + 20}; INSERT INTO other.jump VALUES (1)")
+    rows(1, 'SET wsrep_sync_wait = 1; SELECT 1; SET GLOBAL wsrep_gtid_domain_id = 0')
     lab.deploy(ops: BackupHelpers::BINLOG_OPS,
                properties: BackupHelpers::SHARE.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
     wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }

@@ -10,8 +10,8 @@ module Statements
   class ScriptPlayer < Replay::Player
     # The errors with which a cluster refuses a statement, and what tells them from the same errors of one server.
     REFUSALS = { 4165 => 'Galera', 1235 => 'Galera', 1148 => 'streaming replication' }.freeze
-    # A wrong password, an account for another user of the system, an expired password, and a locked account.
-    DENIED_LOGINS = [1045, 1698, 1820, 1862, 4151].freeze
+    # A wrong, old-style or expired password, an account for another user of the system, and a locked account.
+    DENIED_LOGINS = [1045, 1275, 1698, 1820, 1862, 4151].freeze
 
     # The script's steps so far, and the writer's Outcome for each.
     attr_reader :steps, :outcomes

@@ -50,11 +50,15 @@ RSpec.describe 'DDL from several sessions', :gate, :patched do
         Thread.new { Replay::Outcome.of(client, "ALTER TABLE #{table} ADD note TEXT") }
           .tap { wait_for_state(client, state) }
       end
-      holder.query("KILL #{target} #{second.thread_id}")
+      killed = second.thread_id
+      holder.query("KILL #{target} #{killed}")
       holder.query('UNLOCK TABLES')
       waiting.each(&:join)
-      Lab.wait('the column', 30) { @servers.standby.query('SHOW COLUMNS FROM test.items').size == 2 }
+      # The client of a killed connection returns before its statement has ended.
+      running = "SELECT id FROM information_schema.processlist WHERE id = #{killed} AND command <> 'Sleep'"
+      Lab.wait('the end of the DDL', 30) { @servers.writer.query(running).empty? }
       expect_equal_members
+      expect(@servers.standby.query('SHOW COLUMNS FROM test.items').map(&:first)).to eq(%w[id note])
     end
   end
 end

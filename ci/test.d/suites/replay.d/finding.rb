@@ -5,8 +5,8 @@ module Replay
   #
   # `kind` is one of KINDS. `statements` are those of the transaction up to the one that showed it, and `after_error`
   # tells whether one of them failed inside that transaction. `detail` says what differed. `schema` has the definitions
-  # of all objects, with the session's last temporary tables and prepared statements, and `settings` its SET
-  # statements. `position` counts the statements of the test.
+  # of all objects, with the session's last temporary tables and prepared statements, and the last changes of a
+  # database's collation. `settings` has the session's SET statements. `position` counts the statements of the test.
   Finding = Struct.new(:kind, :position, :statements, :after_error, :detail, :schema, :settings, keyword_init: true)
 
   class Finding

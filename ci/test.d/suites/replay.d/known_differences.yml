@@ -573,6 +573,16 @@ copy-with-default-null:
     CREATE TABLE orders (id INT PRIMARY KEY, customer INT NOT NULL)
     CREATE TABLE latest (PRIMARY KEY (customer)) SELECT customer, MAX(id) AS last FROM orders GROUP BY customer
 
+current-database-collation:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: definitions, schema: '\b(alter|replace)\s+(database|schema)\s', detail: '\nplain: [^\n]*\b[a-z0-9]+_\w*(ci|cs|bin)\b[^\n]*\nwriter: [^\n]*\b[a-z0-9]+_\w*(ci|cs|bin)\b'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    admin> ALTER DATABASE test CHARSET latin1
+    CREATE TABLE items (id INT PRIMARY KEY)
+
 ddl-without-session-limits:
   builds: [shipped-10.11, shipped-11.8]
   patterns:
@@ -730,6 +740,13 @@ altering-temporary-table-of-other-engine:
     CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY) ENGINE = MEMORY
     ALTER TABLE draft ADD total INT
 
+fixed-server-id:
+  patterns:
+  - {kind: error, detail: 'writer: error 1231 [^\n]*\b(server_id|wsrep_gtid_seq_no)\b'}
+  cases:
+  - |
+    admin> SET server_id = 7
+
 xa-transactions:
   patterns:
   - {kind: error, detail: 'writer: error 1235 [^\n]*XA'}
@@ -829,7 +846,10 @@ exotic-results:
   - {kind: definitions, last_statement: '\b(grant|revoke)\s.*\b(to|from)\s.*,', detail: '\A(GRANT|ACCOUNT)'}
   # The stored mode is the one with which the text was parsed.
   - {kind: definitions, last_statement: '\bset\s+statement\s.*\bsql_mode\b', detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)'}
+  - {kind: definitions, last_statement: '\Aexecute\s', settings: sql_mode, detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)[^\n]*\nplain: [A-Z_0-9,]*\nwriter: [A-Z_0-9,]*\z'}
   - {kind: definitions, detail: '\ATRIGGERS.*DEFINER=', settings: sql_quote_show_create}
+  - {kind: definitions, last_statement: sql_quote_show_create, detail: '\AVIEW[^\n]*\nplain: [^`\n]*\nwriter: [^\n]*`'}
+  - {kind: result, detail: '\nwriter: [^\n]*Warning\|innodb_default_encryption_key'}
   # One server ignores the password.
   - {kind: definitions, last_statement: '\balter\s+user\s.*\bcurrent_user\b.*\bidentified\b', detail: '\AACCOUNT'}
   - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}

@@ -37,7 +37,7 @@ module Replay
     rescue Mysql2::Error, Contents::Locked
       restart
     ensure
-      @findings, @count = [], 0
+      @findings, @count, @database_options = [], 0, []
     end
 
     def close(name) = @sessions.delete(name)&.then { |session| disconnect(session) }
@@ -50,12 +50,18 @@ module Replay
       return plain if skip?(session, statement, plain, Time.now - started)
 
       @count += 1
-      session.declarations << statement.text if statement.declaration?
+      note_context(session, statement)
       catch(:restarted) { compare(session, statement, plain, Outcome.of(session.writer, statement.text)) }
       plain
     end
 
     private
+
+    # Keeps the statements that a later finding needs for its `schema`.
+    def note_context(session, statement)
+      session.declarations << statement.text if statement.declaration?
+      @database_options << statement.text if statement.database_options?
+    end
 
     def attach = @contents = @servers.all.to_h { |it| [it.name, Contents.new(it).tap(&:read_definitions)] }
 
@@ -199,7 +205,8 @@ module Replay
     def report(kind, detail)
       text = ->(bytes) { bytes.dup.force_encoding('UTF-8').scrub }
       objects = @contents[:writer].definitions.to_a - @empty[:writer].to_a
-      schema = [@session.declarations.last(10).map { |it| it[0, 500] }, objects].join("\n")
+      declarations = [*@session.declarations.last(10), *@database_options.last(3)]
+      schema = [declarations.map { |it| it[0, 500] }, objects].join("\n")
       @findings << Finding.new(kind: kind, position: @count, statements: @statements.map { |it| text[it[0, 2000]] },
                                after_error: @session.has_error, detail: text[detail], schema: text[schema[0, 20_000]],
                                settings: text[@session.settings.join("\n")])

@@ -28,6 +28,7 @@ module Replay
     def playable? = !text.empty? && !text.match?(UNPLAYABLE)
     def describes_server? = text.match?(DESCRIBES_SERVER)
     def setting? = text.match?(SETTING)
+    def database_options? = text.match?(/\b(alter|replace)\s+(database|schema)\s.*\b(char|collat)/im)
     def declaration? = text.match?(/\A\W*(prepare|create\s+(or\s+replace\s+)?temporary)\s/i)
 
     # Whether the statement can be part of a longer transaction. All others commit implicitly.

@@ -44,7 +44,7 @@ module Statements
       @outcomes << writer
       return false unless session
 
-      session.declarations << statement.text if statement.declaration?
+      note_context(session, statement)
       plain = ScriptPlayer.refusal?(writer) ? skip_refused(session, writer) : play_plain(session, step.text)
       catch(:restarted) do
         compare(session, statement, plain, writer)

@@ -8,6 +8,50 @@
 #                       it is the cluster's error.
 
 optional primary keys:
+  a procedure that changes itself: |
+    admin> CREATE PROCEDURE granting() EXECUTE IMMEDIATE 'GRANT EXECUTE ON PROCEDURE granting TO app'
+    admin> CALL granting()
+    CREATE PROCEDURE replacing() EXECUTE IMMEDIATE 'CREATE OR REPLACE PROCEDURE replacing() DO 2'
+    CALL replacing()
+    CALL replacing()
+    CREATE PROCEDURE once() BEGIN EXECUTE IMMEDIATE 'DROP PROCEDURE once'; DO 1; END
+    CALL once()
+    CALL once() --> 1305
+  a view with the name of its table: |
+    CREATE TABLE t (id INT PRIMARY KEY)
+    CREATE VIEW IF NOT EXISTS t AS SELECT id FROM t
+    INSERT INTO t VALUES (1)
+  an enforced engine: |
+    CREATE TABLE t (id INT PRIMARY KEY)
+    admin> SET enforce_storage_engine = Aria
+    admin> CREATE OR REPLACE TABLE t (id INT PRIMARY KEY, n INT) --> refused enforce_storage_engine = Aria
+    admin> CREATE SEQUENCE s NOCACHE --> refused enforce_storage_engine = Aria
+    admin> SET enforce_storage_engine = InnoDB
+    admin> CREATE SEQUENCE s NOCACHE
+  a temporary table that hides a sequence, or that cannot be printed: |
+    CREATE SEQUENCE s NOCACHE
+    CREATE TABLE t (id INT PRIMARY KEY, a DATE, b DATE, PERIOD FOR valid (a, b))
+    CREATE TEMPORARY TABLE s (PRIMARY KEY (id)) SELECT x.id, y.id AS n FROM t x LEFT JOIN t y ON x.id = y.id + 1
+    ALTER SEQUENCE s CYCLE --> refused 'test.s' is a temporary table
+    CREATE TABLE u LIKE s --> refused a table like the temporary table 'test.s'
+    CREATE TEMPORARY TABLE draft LIKE t
+    CREATE TABLE u LIKE draft --> refused a table like the temporary table 'test.draft'
+  a GTID that is set before DDL: |
+    CREATE TABLE t (id INT PRIMARY KEY)
+    admin> SET wsrep_gtid_seq_no = 16000000
+    admin> ALTER TABLE t ADD n INT
+    admin> INSERT INTO t VALUES (1, 1)
+  a truncated partition of a table that is locked twice: |
+    CREATE TABLE t (id INT PRIMARY KEY) PARTITION BY KEY (id) PARTITIONS 2
+    CREATE TRIGGER g BEFORE DELETE ON t FOR EACH ROW DELETE FROM t WHERE id = 2
+    LOCK TABLES t WRITE
+    ALTER TABLE t TRUNCATE PARTITION p0 --> 1205
+    UNLOCK TABLES
+  a table with a foreign key that is copied and renamed: |
+    CREATE TABLE parent (id INT PRIMARY KEY)
+    CREATE TABLE t (id INT PRIMARY KEY, p INT REFERENCES parent (id))
+    ALTER TABLE t RENAME TO u, ADD token CHAR(36) DEFAULT (UUID()) --> refused would lose its foreign keys
+    ALTER TABLE t RENAME TO u, ADD n INT
   a default with the current time: |
     CREATE TABLE t (id INT PRIMARY KEY)
     INSERT INTO t VALUES (1), (2)

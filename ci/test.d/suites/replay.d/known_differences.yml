@@ -554,6 +554,11 @@ rows-numbered-by-content:
   # The table is copied, whatever the statement asks for, so it counts the rows.
   - {kind: error, last_statement: '\balter\s.*\b(auto_increment|serial|ignore|default)\b', detail: '\Aplain: error 184[56].*\nwriter: OK'}
   - {kind: result, last_statement: '\balter\s.*\b(auto_increment|serial|ignore|default)\b', detail: '\Aplain: affected 0,.*\nwriter: affected [1-9]'}
+  - {kind: result, last_statement: '\A(execute|call)\s', schema: '\balter\s.*\b(auto_increment|serial|ignore|default)\b|\bprepare\s+\w+\s+from\s+@', detail: '\Aplain: affected 0,.*\nwriter: affected [1-9]'}
+  - {kind: result, last_statement: '\b(index|key|unique|execute|call)\b', schema: 'VIRTUAL|STORED', detail: '\Aplain: affected 0,.*\nwriter: affected [1-9]'}
+  - {kind: error, last_statement: '\b(index|key|unique|execute|call)\b', schema: 'VIRTUAL|STORED', detail: '\Aplain: error (1797|182[12]|184[56]).*\nwriter: (OK|error 1005)'}
+  # A unique key on a long column is a hidden virtual column.
+  - {kind: error, last_statement: '\bdrop\s+key\b.*\badd\s+index\b', detail: '\Aplain: error 1846.*\nwriter: OK'}
   cases:
   - |
     CREATE TABLE visits (page INT)
@@ -679,11 +684,31 @@ refused-temporary-table:
   builds: [shipped-10.11, shipped-11.8]
   patterns:
   - {kind: error, detail: 'writer: error 4165 [^\n]* is a temporary table, which the other members lack'}
+  - {kind: error, detail: 'writer: error 4165 [^\n]*a table like the temporary table'}
   cases:
   - |
     CREATE TABLE orders (id INT PRIMARY KEY)
     CREATE TEMPORARY TABLE draft (id INT PRIMARY KEY)
     RENAME TABLE draft TO final, orders TO sales
+
+refused-enforced-engine:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*enforce_storage_engine'}
+  cases:
+  - |
+    admin> SET sql_mode = '', enforce_storage_engine = Aria
+    admin> CREATE TABLE orders (id INT PRIMARY KEY)
+
+refused-rename:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*would lose its foreign keys'}
+  cases:
+  - |
+    CREATE TABLE orders (id INT PRIMARY KEY)
+    CREATE TABLE items (id INT PRIMARY KEY, order_id INT REFERENCES orders (id))
+    ALTER TABLE items RENAME TO positions, ADD token CHAR(36) DEFAULT (UUID())
 
 refused-utf8:
   builds: [shipped-10.11, shipped-11.8]
@@ -847,11 +872,25 @@ exotic-results:
   # The stored mode is the one with which the text was parsed.
   - {kind: definitions, last_statement: '\bset\s+statement\s.*\bsql_mode\b', detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)'}
   - {kind: definitions, last_statement: '\Aexecute\s', settings: sql_mode, detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)[^\n]*\nplain: [A-Z_0-9,]*\nwriter: [A-Z_0-9,]*\z'}
-  - {kind: definitions, detail: '\ATRIGGERS.*DEFINER=', settings: sql_quote_show_create}
-  - {kind: definitions, last_statement: sql_quote_show_create, detail: '\AVIEW[^\n]*\nplain: [^`\n]*\nwriter: [^\n]*`'}
+  # Stored text always quotes names.
+  - {kind: definitions, detail: '\A(VIEW|TRIGGERS)', settings: sql_quote_show_create}
+  - {kind: definitions, detail: '\A(VIEW|TRIGGERS)', last_statement: sql_quote_show_create}
+  # DDL starts with an empty list of warnings, and raises those of its replicated settings again.
+  - {kind: result, last_statement: '\Ashow\s+warnings', detail: '\nwriter: \z'}
+  - {kind: result, last_statement: '\Acall\s', schema: 'get\s+diagnostics', detail: '\nwriter: 0(\|0)*\z'}
+  - {kind: result, last_statement: '\bset\s+statement\s.*\b(analyze|optimize|repair)\s', detail: '\Aplain: [^\n]*\|Warning\|'}
   - {kind: result, detail: '\nwriter: [^\n]*Warning\|innodb_default_encryption_key'}
+  # DDL uses up the session's insert_id.
+  - {kind: result, last_statement: '\Ainsert\s', settings: insert_id, detail: '\Aplain: affected (\d+), generated ID \d+\nwriter: affected \1, generated'}
+  # These count the server's own commits, or get another message for the same fault.
+  - {kind: result, last_statement: '\Acall\s', schema: Handler_commit}
+  - {kind: result, last_statement: '\Arepair\s.*\buse_frm\b', detail: '\nwriter: [^\n]*support repair'}
+  - {kind: error, last_statement: '\bexchange\s+partition\b', detail: '\Aplain: error 1177.*\nwriter: error 1347'}
+  # The text with DEFAULT for a parameter is parsed before the statement's other fault shows.
+  - {kind: error, last_statement: '\bexecute\s.*\busing\s.*\b(default|null)\b', detail: '\Aplain: error \d+[^\n]*\nwriter: error (1064|1067) '}
   # One server ignores the password.
   - {kind: definitions, last_statement: '\balter\s+user\s.*\bcurrent_user\b.*\bidentified\b', detail: '\AACCOUNT'}
+  - {kind: definitions, last_statement: '\A(execute|call)\s', schema: '\balter\s+user\s[^\n]*\bcurrent_user\b[^\n]*\bidentified\b', detail: '\AACCOUNT'}
   - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
   cases:
   - |

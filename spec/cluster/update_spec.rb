@@ -7,8 +7,10 @@ require_relative 'support/backup_helpers'
 RSpec.describe 'an update of the release', :update, type: :cluster do
   include BackupHelpers
   old, new = ENV.values_at('UPDATE_FROM', 'UPDATE_TO')
+  # The changelog's upgrade steps replace backup-binlogs.yml with admin.yml.
   ops_of = lambda do |release|
-    %w[small-footprint backup backup-binlogs].map { |name| "#{release}/templates/ops/#{name}.yml" }
+    names = release == old ? %w[small-footprint backup backup-binlogs] : %w[admin small-footprint backup]
+    names.map { |name| "#{release}/templates/ops/#{name}.yml" }
   end
   properties = { 'mariadb.seeded_databases' => ['chaos'], 'proxy.drain.delay' => '0s', 'backup.schedule' => '',
                  'backup.verify_schedule' => '',
@@ -20,10 +22,12 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
   # With `first: 1`, only mysql/0 is updated.
   define_method(:deploy) { |release, **options| lab.deploy(release: release, ops: ops_of.call(release), **options) }
 
+  def program_of(member) = lab.exec(member, 'sh', '-c', 'readlink /proc/$(pgrep -xo galera-agent)/exe').out
+
   # Release 0.9.0 does not derive the key with which later ones encrypt.
-  def backup(member, *args)
-    identity = args.include?('--identity') ? [] : %w[--identity /dev/stdin]
-    super(member, *args, *identity, stdin: derived_age_key)
+  define_method(:backup) do |member, *args|
+    needs_identity = program_of(member).include?(File.basename(old)) && !args.include?('--identity')
+    super(member, *args, *(%w[--identity /dev/stdin] if needs_identity), stdin: derived_age_key)
   end
 
   def take_backup_on(member) = wait("a backup on #{member}", 180) { backup(member, 'take').text[/Taken: ([^,]+)/, 1] }
@@ -33,8 +37,7 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
   def expect_healthy_on(*releases)
     versions = releases.map { |release| File.read("#{release}/src/workspace.toml")[/^version = "(.*)"/, 1] }
     lab.members.zip(releases).each do |member, release|
-      expect(lab.exec(member, 'sh', '-c', 'readlink /proc/$(pgrep -xo galera-agent)/exe').out)
-        .to include(File.basename(release))
+      expect(program_of(member)).to include(File.basename(release))
       expect(lab.exec(member, 'cat', "/proc/#{lab.mariadbd(member)}/maps").out)
         .to include(*Lab::Packages.servers.map { |name| Lab::Packages.compiled_dir(name, release) })
       wait("#{member} to report a healthy cluster") { overview(member)['verdict'] == 'HEALTHY' }
@@ -60,6 +63,57 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
     RSpec.configuration.reporter.message(
       "  #{transactions.count} transactions, #{transactions.writer_changes} changes of the writer"
     )
+  end
+
+  # Runs the block while a client migrates a table over and over. Some statements fail, and a deploy interrupts others.
+  def during_migrations
+    statements = ["SET time_zone = '+02:00'", 'CREATE TABLE chaos.draft (id INT PRIMARY KEY, total INT)',
+                  'INSERT INTO chaos.draft SELECT id, 7 FROM chaos.accounts',
+                  'ALTER TABLE chaos.draft ADD created DATETIME DEFAULT NOW()', 'CREATE INDEX a ON chaos.draft (total)',
+                  'CREATE UNIQUE INDEX b ON chaos.draft (total)', 'ALTER TABLE chaos.draft MODIFY total BIGINT',
+                  'DROP TABLE IF EXISTS chaos.migrated', 'RENAME TABLE chaos.draft TO chaos.migrated']
+    succeeded, session, is_done = 0, nil, false
+    client = Thread.new do
+      statements.cycle do |statement|
+        break if is_done
+
+        session ||= Lab::Connection.new(lab, lab.address('proxy/0'), user: 'chaos', password: Chaos::PASSWORD,
+                                                                     timeout: 30)
+        session.query(statement)
+        succeeded += 1
+      rescue Lab::Connection::Lost => e
+        session = session&.close unless e.message.match?(/\AERROR (1050|1060|1061|1062|1146)\z/)
+      ensure
+        sleep 0.2
+      end
+    end
+    yield
+    expect(succeeded).to be > 10 * statements.size
+    RSpec.configuration.reporter.message("  #{succeeded} statements of migrations")
+  ensure
+    is_done = true
+    client&.join
+  end
+
+  it "keeps the members equal during migrations, and then restores the old release's backup" do
+    wait('the first backup', 180) { backup_status(0)['backups']&.any? }
+    write(0, 'before the old backup')
+    name = take_backup_on('mysql/0')
+    write(0, 'in the old archive')
+    expected, target = ledger.dup, wait_archived(after: name)
+    under_transaction_checks { |wait_served| during_migrations { deploy(new).then { wait_served.call } } }
+    expect_healthy_on(new, new, new)
+    expect(ctl(0, 'check-data', limit: 240)).to be_ok
+    write(0, 'after the update')
+    expect(lab.members.map { |member| gtid(member) }.uniq).to match([/\A0-\d+-\d{16}\z/])
+    expect(lab.sql_through_proxies('SELECT CURRENT_USER()').out).to eq("admin@%\n")
+
+    expect_success(backup(1, 'verify', name))
+    expect_success(backup(1, *command_from_plan(backup(1, 'restore', name, '--to-transaction', target))))
+    expect_ledger(expected)
+    wait_post_sync_done
+    deploy(old)
+    expect_healthy_on(old, old, old)
   end
 
   it 'switches the writer and recovers from a power failure while the releases are mixed' do
@@ -99,10 +153,12 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
 
   it 'finishes, and is rolled back' do
     under_transaction_checks do |wait_served|
-      [new, old].each do |release|
-        deploy(release)
-        expect_healthy_on(release, release, release)
-        wait_served.call
+      during_migrations do
+        [new, old].each do |release|
+          deploy(release)
+          expect_healthy_on(release, release, release)
+          wait_served.call
+        end
       end
     end
     expect_nothing_lost

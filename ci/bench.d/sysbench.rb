@@ -61,11 +61,12 @@ module Bench
       sleep RESTART_DELAY
     end
 
-    def command(instance, workload: @workload, port: 3306, threads: THREADS)
+    def command(instance, workload: @workload, port: 3306, threads: THREADS, prepared: true)
       %W[ip netns exec #{@lab.client_namespace} env --chdir=#{@tls_dir} stdbuf -oL sysbench #{workload}
          --mysql-ssl=on --mysql-host=#{@lab.address(instance)} --mysql-port=#{port} --mysql-db=ledger
          --mysql-user=#{Cluster::CREDENTIALS[:user]} --mysql-password=#{Cluster::CREDENTIALS[:password]}
-         --table-size=#{@rows} --threads=#{threads} --rand-type=uniform]
+         --table-size=#{@rows} --threads=#{threads} --rand-type=uniform
+         --db-ps-mode=#{prepared ? 'auto' : 'disable'}]
     end
   end
 end

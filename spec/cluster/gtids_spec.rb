@@ -40,6 +40,30 @@ RSpec.describe 'the GTIDs that a replica sees', :patched, type: :cluster, order:
     expect(lab.members.map { |member| value(member, 'SELECT COUNT(*) FROM mysql.gtid_slave_pos') }).to all(eq('0'))
   end
 
+  it 'jump, so that a writer opens, although readers lock the heartbeat after a bootstrap' do
+    before = next_sequence
+    rows(current_writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")
+    lock = ['BEGIN', 'SELECT * FROM mariadb_galera.heartbeat LOCK IN SHARE MODE', 'DO SLEEP(600)']
+    readers = []
+    crash_and_bootstrap do
+      readers = lab.members.map do |member|
+        Thread.new do
+          loop do
+            connect(member).query(*lock)
+          rescue Lab::Connection::Lost
+            sleep 0.01
+          end
+        end
+      end
+    end
+    wait('a writer', 30) { served_by('proxy/0') }
+    readers.each(&:kill)
+    lab.members.each { |member| lab.sql(member, "KILL USER 'client'") }
+    expect(next_sequence).to be > before + 1000
+  ensure
+    readers&.each(&:kill)
+  end
+
   it 'are not used again after a forced bootstrap has discarded their transactions' do
     lab.monit(0, 'stop', 'mariadb')
     wait('mysql/0 to stop') { !lab.mariadbd(0) && !supervisor(0) }

@@ -121,7 +121,7 @@ RSpec.describe 'planned switchover', type: :cluster do
       expect(run_ctl(standby, 'switchover', standby)).to match([3, /new sessions cannot write: #{setting[/\w+/]}/])
       status, text = run_ctl(standby, 'status')
       expect([status, text]).to match([10, include('Misconfigured')])
-      expect(ctl(standby, 'sql', '-e', text[/galera-ctl sql -e '(.*?)'/, 1])).to be_ok
+      expect(ctl(standby, 'sql', '--local', '-e', text[/galera-ctl sql --local -e '(.*?)'/, 1])).to be_ok
     end
     rows(standby, "SET GLOBAL init_connect = 'SET NAMES utf8mb4', GLOBAL max_statement_time = 1")
     expect(run_ctl(standby, 'status').first).to eq(0)
@@ -158,7 +158,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   end
 
   it 'has galera-ctl on the PATH with completions, and explains a wrong VM, user or job' do
-    expect(lab.exec(1, 'galera-ctl', 'sql', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out)
+    expect(lab.exec(1, 'galera-ctl', 'sql', '--local', '-e', 'SELECT @@wsrep_node_name, DATABASE()', 'ledger').out)
       .to end_with("mysql-1\tledger\n")
     expect(lab.exec(0, 'bash', '-lc', 'complete -p galera-ctl').out).to include('_galera')
     expect(lab.exec(0, 'sh', '-lc', 'true').err).to eq('')

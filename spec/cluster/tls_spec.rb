@@ -104,7 +104,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     expect([browse(agent + guide, *password), browse(agent + guide)].map(&:first)).to eq([200, 401])
     paths = YAML.safe_load_file(File.join(RELEASE_DIR, 'src/guide/reference/openapi.yaml'), aliases: true)['paths']
     requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } -
-               [%w[GET /page], %w[GET /metrics], ['GET', guide]]
+               [%w[GET /page], %w[GET /workload], %w[GET /metrics], ['GET', guide]]
     expect(requests).to include(%w[POST /v1/stop], %w[GET /])
     expect(requests.map { |method, path| browse(agent + path, '-X', method, *password) })
       .to all(match([403, include('client certificate')]))

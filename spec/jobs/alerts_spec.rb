@@ -24,7 +24,8 @@ RSpec.describe 'Alert rules' do
        'consecutive_crashes' => 0, 'crashes_total' => 0, 'disk_fault' => 0, 'disk_sync_seconds' => 0.01,
        'disk_size_bytes' => 50 * gib,
        'disk_free_bytes' => 6 * gib, 'disk_free_inodes' => 100_000, 'ephemeral_disk_free_bytes' => gib,
-       'certificate_remaining_seconds' => 30 * 86_400,
+       'certificate_remaining_seconds' => 30 * 86_400, 'blocking_seconds' => 5, 'oldest_transaction_seconds' => 3600,
+       'database_size_bytes{database="app"}' => gib,
        'backup_job_running' => 1, 'backup_recovery_window_broken' => 0,
        'backup_recovery_window_start_timestamp_seconds' => 0, 'backup_keep_for_seconds' => 86_400,
        'backup_failing' => 0, 'backup_verified' => member == 'mysql/2' ? 1 : 0,
@@ -106,6 +107,11 @@ RSpec.describe 'Alert rules' do
                                          ['GaleraClusterDown', 'GaleraDiskFailing mysql/1']],
     'a member that has blocked writes' => [[['mysql/1', { 'recent_removal{cause="lock"}' => 1 }]],
                                            ['GaleraMemberRemoved mysql/1 cause=lock']],
+    'a session that blocks others' => [[['mysql/0', { 'blocking_seconds' => 90 }]], ['GaleraSessionBlocking mysql/0']],
+    'a forgotten transaction' => [[['mysql/0', { 'oldest_transaction_seconds' => 4 * 3600 }]],
+                                  ['GaleraTransactionOld mysql/0']],
+    'a database that grows fast' => [[[members, { 'database_size_bytes{database="app"}' => 2 * gib }]],
+                                     ['GaleraDatabasesGrowing']],
     'a very slow disk' => [[['mysql/1', { 'disk_sync_seconds' => 3 }]], ['GaleraDiskFailing mysql/1']],
     'a disk latency around 2 seconds that stalls writes' => [
       [diagnosis['WritesStalled', 'DOWN'], ['mysql/1', hovering_latency]], ['GaleraClusterDown']

@@ -267,7 +267,8 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     known = code.scan(/[a-z][\w.]*\w/).flat_map { |name| [name, *name.split('.')] }.to_set
     known += %w[down_recoverable down_needs_operator] # Serde derives these from enum variants.
     foreign = /\A(wsrep_|innodb_|mysql_global_status_|evs\.|shop\.|seq_)|
-               \A(health\.enabled|honor_labels|migrated_from|concatenate_cas|unique_checks|foreign_key_checks)\z/x
+               \A(health\.enabled|honor_labels|migrated_from|concatenate_cas|unique_checks|foreign_key_checks|
+                  insert_id)\z/x
     handwritten = book.grep_v(%r{/how-to/migrate/}).reject { |path| generated?(path) }
     names = scan_files(/`([a-z][a-z0-9]*(?:[._][a-z0-9]+)+)(?:: [^`]*)?`/, handwritten).transform_values(&:flatten)
     expect(names.values.flatten).to include('gcache_size', 'drain.timeout', 'proxy.writer')

@@ -82,8 +82,8 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     it "additional_my_cnf overrides the job's settings that have no property" do
       options = { 'max_allowed_packet' => '1G', 'wait_timeout' => '600', 'local_infile' => 'OFF',
                   'innodb_flush_log_at_trx_commit' => '2',
-                  'slow_query_log' => 'OFF', 'long_query_time' => '0.5', 'server_audit_file_rotate_size' => '5M',
-                  'server_audit_file_rotations' => '2' }
+                  'slow_query_log' => 'ON', 'long_query_time' => '0.5', 'server_audit_file_rotate_size' => '5M',
+                  'server_audit_file_rotations' => '2', 'performance_schema' => 'OFF' }
       properties = { 'audit_log' => { 'enabled' => true }, 'additional_my_cnf' => { 'mysqld' => options } }
       expect(parse_my_cnf(render_job('mariadb', properties: properties)['config/my.cnf'])).to include(options)
     end

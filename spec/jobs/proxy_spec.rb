@@ -165,10 +165,11 @@ RSpec.describe 'job proxy', type: :rendering do
       .to raise_error(/instance elsewhere is not in the proxy link/)
   end
 
-  it 'admits as many clients as the writer can serve' do
+  it "leaves room to raise the writer's limit without a deploy" do
     expect(haproxy.scan(/^frontend mariadb\n.*\n  maxconn (\d+)\n.*reject if { fe_conn gt (\d+)/).flatten)
       .to eq(%w[5016 5000])
-    expect(haproxy(links: links(mariadb: { 'max_connections' => 2000 }))).to include('fe_conn gt 2000 ')
+    expect(haproxy(links: links(mariadb: { 'max_connections' => 2000 }))).to include('fe_conn gt 5000 ')
+    expect(haproxy(links: links(mariadb: { 'max_connections' => 9000 }))).to include('fe_conn gt 9000 ')
     expect(haproxy({ 'max_connections' => 7 })).to include('fe_conn gt 7 ')
   end
 

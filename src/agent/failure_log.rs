@@ -23,6 +23,10 @@ impl FailureLog {
         FailureLog { write: |reason| log::warn("sessions.kill_failed", &[("reason", &reason)]), last_reason: None }
     }
 
+    pub(crate) fn of_access_expiry() -> FailureLog {
+        FailureLog { write: |reason| log::warn("access.drop_failed", &[("reason", &reason)]), last_reason: None }
+    }
+
     pub(crate) fn of_lost_data() -> FailureLog {
         FailureLog { write: |reason| log::warn("lost_data.check_failed", &[("reason", &reason)]), last_reason: None }
     }

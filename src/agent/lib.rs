@@ -15,8 +15,11 @@
 //! | `stall` | Taking the member out of the cluster while it blocks the others |
 //! | `scheduled_events` | Enabling the scheduled events on the writer |
 //! | `retired_sessions` | Ending the sessions of accounts that the manifest no longer has |
+//! | `workload_monitor`, `settings_monitor`, `access_expiry` | Sampling the workload, applying overrides, and dropping temporary accounts |
+//! | [`sql_relay`] | An operator's SQL sessions, and their audit records |
 //! | [`metrics`] | The definitions and the text format of the Prometheus metrics |
 
+mod access_expiry;
 mod causal_read;
 mod cluster_poller;
 mod commit_proof;
@@ -34,11 +37,15 @@ mod routes;
 mod scheduled_events;
 pub mod server;
 mod serving_peer_monitors;
+mod settings_monitor;
 mod snapshot;
+pub mod sql_relay;
 mod stall;
 mod startup;
 mod state;
+mod workload_monitor;
 mod writer;
 
 pub use lost_data::accept_data;
+pub use routes::daily_work::record_command;
 pub use writer::server_gate::store_read_only_mode;

@@ -20,8 +20,10 @@ use super::cluster_poller::{SharedClusterPoll, latest_poll};
 use super::serving_peer_monitors::ServingPeerMonitor;
 use crate::lost_data::LostDataMonitor;
 use crate::observer::MemberObserver;
+use crate::settings_monitor::SettingsMonitor;
 use crate::snapshot::{OBSERVATION_INTERVAL, ObservationSnapshot};
 use crate::state::stall_status::StallStatus;
+use crate::workload_monitor::WorkloadSamples;
 
 /// Time after which an observation counts as hung. Each of its queries and requests has a timeout of a few seconds.
 const HANG_TIMEOUT: Duration = Duration::from_secs(60);
@@ -30,6 +32,8 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct ObservationLoop {
     pub(crate) observer: MemberObserver,
     pub(crate) policy: HealthPolicy,
+    pub(crate) settings: Arc<SettingsMonitor>,
+    pub(crate) workload: WorkloadSamples,
     pub(crate) lost_data: LostDataMonitor,
     pub(crate) stall: watch::Receiver<StallStatus>,
     pub(crate) serving_peer: ServingPeerMonitor,
@@ -54,6 +58,10 @@ impl ObservationLoop {
                 observation.writer = Some(self.writer.borrow().clone().unwrap_or_else(before_first_poll));
             }
             observation.monitoring.lost_data = self.lost_data.status_for(&observation, self.observer.config());
+            if observation.wsrep.is_some() {
+                observation.monitoring.workload = self.workload.borrow().as_ref().map(|it| it.summary.clone());
+                observation.monitoring.settings = self.settings.summary();
+            }
             observation.write_stall = self.stall.borrow().current.clone();
             observation.monitoring.last_known_good =
                 latest_poll(&self.cluster_poll).map(|poll| poll.last_known_good).unwrap_or_default();

@@ -18,7 +18,7 @@ use host::agent_api::routes;
 use host::config::MemberConfig;
 use host::log;
 use host::program::watchdog;
-use socket2::SockRef;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
@@ -29,8 +29,8 @@ use crate::http::connections::serve_connections;
 use crate::http::responses::error_response;
 use crate::http::tls::TlsOrPlaintextAcceptor;
 use crate::routes::{
-    cf_status, commands, dashboard, data_check, definition_digests, eviction, guide, incident_report, maintenance,
-    metrics, observation, relay, writer,
+    cf_status, commands, daily_work, dashboard, data_check, definition_digests, eviction, guide, incident_report,
+    maintenance, metrics, observation, relay, sql_tunnel, workload_page, writer,
 };
 use crate::startup::start_threads;
 use crate::state::AgentState;
@@ -40,6 +40,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for which the runtime may not run before the agent is restarted. No handler blocks it.
 const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_BODY_BYTES: usize = 64 * 1024;
+/// Enough for 100,000 clients of one proxy.
+const MAX_CLIENT_LIST_BYTES: usize = 5 << 20;
 /// Keeps an agent reachable on a path that drops large packets, so that the other members can prove a recovery.
 const MAX_SEGMENT_BYTES: u32 = 1200;
 
@@ -50,6 +52,9 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
     // Bind first, so that the agent fails immediately if the port is in use.
     let listener = std::net::TcpListener::bind(address).with_context(|| format!("could not listen on {address}"))?;
     SockRef::from(&listener).set_tcp_mss(MAX_SEGMENT_BYTES).context("could not limit the segment size")?;
+    // Ends the SQL session of an operator whose VM is lost, as the server does for its own clients.
+    let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(10)).with_interval(Duration::from_secs(5));
+    SockRef::from(&listener).set_tcp_keepalive(&keepalive.with_retries(3)).context("could not prepare the listener")?;
     listener.set_nonblocking(true).context("could not prepare the listener")?;
     let agent = start_threads(config, member, config_dirs)?;
     let shared_poll = Arc::clone(&agent.cluster_poll);
@@ -64,7 +69,7 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
     log::info("agent.listening", &[("address", &address), ("tls", &acceptor.is_some())]);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
-        .max_blocking_threads(16)
+        .max_blocking_threads(24)
         .build()
         .context("could not create the async runtime")?;
     runtime.block_on(async {
@@ -88,7 +93,11 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route("/galera_status", get(observation::handle_health))
         .route("/api/v1/status", get(cf_status::handle_status))
         // Checks the credentials itself, because it also accepts a proxy's key.
-        .route(routes::WRITER, get(writer::handle_status));
+        .route(routes::WRITER, get(writer::handle_status))
+        .route(
+            routes::WRITER_CLIENTS,
+            post(writer::handle_clients).layer(DefaultBodyLimit::max(MAX_CLIENT_LIST_BYTES)),
+        );
     let protected = Router::new()
         .route(routes::OBSERVATION, get(observation::handle_observation))
         .route(routes::RELAY, get(relay::handle_relay))
@@ -112,11 +121,14 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route("/sequence_number", get(cf_status::handle_sequence_number))
         .route(routes::STATUS_PAGE, get(dashboard::handle_dashboard))
         .route(&format!("{}{{*topic}}", routes::GUIDE), get(guide::handle_guide))
+        .route(routes::WORKLOAD_PAGE, get(workload_page::handle_workload_page))
+        .route(routes::SQL, get(sql_tunnel::handle_sql))
         .merge(metrics::routes())
         .layer(from_fn(enforce_request_timeout));
     let guarded = protected
         .merge(incident_report::routes())
         .merge(data_check::routes())
+        .merge(daily_work::routes())
         .layer(from_fn_with_state(Arc::clone(&agent), require_credentials));
     open.layer(from_fn(enforce_request_timeout))
         .merge(guarded)

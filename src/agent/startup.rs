@@ -19,11 +19,15 @@ use crate::maintenance::MaintenanceManager;
 use crate::observation_loop::ObservationLoop;
 use crate::observer::MemberObserver;
 use crate::serving_peer_monitors::ServingPeerMonitor;
+use crate::settings_monitor::SettingsMonitor;
 use crate::snapshot::{MAX_OBSERVATION_AGE, ObservationSnapshot};
 use crate::state::AgentState;
+use crate::state::proxy_clients::ProxyClients;
 use crate::state::stall_status::StallStatus;
 use crate::state::writer_handle::WriterHandle;
-use crate::{cluster_poller, commit_proof, retired_sessions, scheduled_events, stall, writer};
+use crate::{
+    access_expiry, cluster_poller, commit_proof, retired_sessions, scheduled_events, stall, workload_monitor, writer,
+};
 
 pub(crate) fn start_threads(
     config: &AgentConfig,
@@ -51,7 +55,11 @@ pub(crate) fn start_threads(
     retired_sessions::spawn_session_killer(&member_config)?;
     let ((publish_stall, stall), disk_probe) =
         (watch::channel(StallStatus::default()), Arc::clone(&observer.store_probe));
+    let (settings, workload) =
+        (SettingsMonitor::spawn(&member_config.mariadb)?, workload_monitor::spawn(&member_config.mariadb)?);
     let observation_loop = ObservationLoop {
+        settings: Arc::clone(&settings),
+        workload: workload.clone(),
         observer,
         policy,
         lost_data,
@@ -88,7 +96,11 @@ pub(crate) fn start_threads(
         wake_observer,
         snapshot,
         cluster_poll,
+        proxy_clients: ProxyClients::default(),
+        settings,
+        workload,
     });
+    access_expiry::spawn(&agent)?;
     writer::spawn(&agent, writer_channels)?;
     commit_proof::spawn(&agent)?;
     stall::spawn(&agent, disk_probe, publish_stall)?;

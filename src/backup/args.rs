@@ -125,22 +125,8 @@ pub enum BackupCommand {
 pub struct DumpArgs {
     #[command(flatten)]
     pub target: RestorePointArgs,
-    /// Database to dump
-    #[arg(long, value_name = "NAME")]
-    pub database: String,
-    /// Dump only this table, given as TABLE or DATABASE.TABLE; may be repeated
-    #[arg(long, value_name = "NAME")]
-    pub table: Vec<String>,
-    /// Include the old row versions of system-versioned tables (default); the user who loads them needs the BINLOG
-    /// REPLAY privilege
-    #[arg(long, conflicts_with = "skip_history")]
-    pub dump_history: bool,
-    /// Leave out the old row versions of system-versioned tables
-    #[arg(long)]
-    pub skip_history: bool,
-    /// Leave out triggers, for example to load the dump next to the original tables
-    #[arg(long)]
-    pub skip_triggers: bool,
+    #[command(flatten)]
+    pub selection: dump::args::SelectionArgs,
 }
 
 /// Arguments of `galera-ctl backup transactions`.

@@ -140,7 +140,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     // Some network file systems have no permissions.
     if let Some(BackupSubcommand::Operator(BackupCommand::Dump(_))) = arguments.command
-        && let Err(error) = dump::restrict_output_file()
+        && let Err(error) = ::dump::output::restrict_output_file()
     {
         command_line::print_error("warning", format!("{error:#}"));
     }

@@ -12,6 +12,7 @@ use host::config::MemberConfig;
 use host::mariadbd::sizing::VmMemory;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::child_command::external_command;
+use host::processes::tool_process::KillOnDropChild;
 use host::sql;
 use host::state::state_store::StateStore;
 use mysql::Conn;
@@ -19,7 +20,7 @@ use protocol::types::epoch::EpochHistory;
 use protocol::types::observation::PeerStatus;
 
 use crate::config::BackupConfig;
-use crate::io_guards::{KillOnDropChild, command_killed_with_parent};
+use crate::io_guards::command_killed_with_parent;
 use crate::repository::{BackupRepository, RepositoryAccess};
 use crate::sandbox::Sandbox;
 use crate::storage::config::StorageConfig;

@@ -4,12 +4,11 @@
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use host::processes;
 
 /// Runs `work` on a separate thread, and fails if the value of `progress` does not change for `stall_timeout`. The
 /// thread of stalled work is abandoned.
@@ -98,28 +97,6 @@ pub(crate) fn command_killed_with_parent(program: &Path, new_command: fn(&'stati
     let mut command = new_command("setsid");
     command.args(["setpriv", "--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
     command
-}
-
-/// A child process that is killed and reaped on drop.
-pub(crate) struct KillOnDropChild(pub(super) Child);
-
-impl KillOnDropChild {
-    pub(crate) fn spawn(command: &mut Command) -> Result<KillOnDropChild> {
-        command.spawn().map(KillOnDropChild).context("could not start setsid")
-    }
-
-    /// Returns a counter that increases while the child process reads or writes.
-    pub(crate) fn io_progress(&self) -> u64 {
-        i32::try_from(self.0.id()).map_or(0, processes::total_io_bytes)
-    }
-}
-
-impl Drop for KillOnDropChild {
-    fn drop(&mut self) {
-        // `kill` sends no signal if the child has already been reaped.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@
 //! | Area | Modules |
 //! |---|---|
 //! | Entry points | [`cli`] with [`args`], [`daemon`] (monit), `run_or_follow_task` (errands) |
-//! | Tasks | [`take`], [`verify`], [`sql_dump`], and the other [`commands`] |
+//! | Tasks | [`take`], [`verify`], and the other [`commands`] |
 //! | What the tasks build on | [`rebuild`], [`repository`], `storage`, [`binlog`], `tables` |
-//! | Support | [`config`], [`context`], [`output`], [`table_argument`], `task_lock`, `sandbox`, `io_guards` |
+//! | Support | [`config`], [`context`], [`output`], `task_lock`, `sandbox`, `io_guards` |
 
 pub mod args;
 pub mod binlog;
@@ -22,9 +22,7 @@ pub mod repository;
 pub mod rules;
 mod run_or_follow_task;
 mod sandbox;
-pub mod sql_dump;
 mod storage;
-pub mod table_argument;
 mod tables;
 pub mod take;
 mod task_lock;

@@ -32,12 +32,11 @@ use host::config::MemberConfig;
 use host::files::safe_path::{SafeDirLookup, open_dir_safely};
 use host::log;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
+use host::processes::tool_process::KillOnDropChild;
 use host::program::startup_setup::{drop_privileges, lookup_user};
 use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{self, Gid, Group, Uid, User};
-
-use crate::io_guards::KillOnDropChild;
 
 /// User and group ID of the sandbox. It needs no account: Debian, systemd and BOSH never assign it, and it is within
 /// the 16-bit range that containers map.

@@ -78,6 +78,8 @@ impl JournalEvent {
             | "maintenance.on"
             | "maintenance.off"
             | "maintenance.override"
+            | "command.run"
+            | "access.expired"
             | "leave"
             | "fence.granted"
             | "fence.released"
@@ -177,6 +179,9 @@ fn describe_event(event: &str, details: &Value) -> String {
             format!("disconnected the replica {} in order to purge {}", field("/reader"), field("/file"))
         }
         "lost_data.accepted" => format!("an operator accepted the cluster's data, although {}", field("/reason")),
+        "command.run" => format!("{} ran `{}` on {}", field("/operator"), field("/command"), field("/member")),
+        "access.expired" => format!("dropped the temporary account {} at the end of its lifetime", field("/user")),
+        "settings.superseded" => format!("removed the override of {}, which the manifest has changed", field("/name")),
         "incident.saved" => format!("incident report saved in {}", field("/directory")),
         other => format!("{other} {}", truncated_json(details)),
     }

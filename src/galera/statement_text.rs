@@ -1,4 +1,5 @@
 //! Finds where an SQL statement starts, after the comments and settings that a client or the server put before it.
+//! Also hides a statement's values.
 
 /// Removes leading comments, the openings of executable comments, and `SET STATEMENT ... FOR`.
 pub fn strip_prefixes(text: &str) -> &str {
@@ -42,5 +43,78 @@ fn strip_through_for(mut text: &str) -> Option<&str> {
         }
         let enclosed = strip_enclosed(rest, &COMMENT_DELIMITERS).or_else(|| strip_enclosed(rest, &QUOTE_DELIMITERS));
         text = enclosed.or_else(|| rest.strip_prefix(|_| true))?;
+    }
+}
+
+/// Returns the statement on one line, with `?` for each string and number, and without its comments.
+///
+/// Text in double quotes counts as a string. The result ends early at a backslash before a quote, because only the
+/// session's `sql_mode` tells whether the string ends there.
+pub fn mask_values(statement: &str) -> String {
+    let is_word_char = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
+    let (mut masked, mut text) = (String::new(), statement.trim());
+    while let Some(first) = text.chars().next() {
+        let length_of = |is_part: &dyn Fn(char) -> bool| text.find(|c| !is_part(c)).unwrap_or(text.len());
+        let through = |skipped: usize, end: &str| {
+            text.get(skipped..).and_then(|it| it.find(end)).map_or(text.len(), |at| skipped + at + end.len())
+        };
+        let is_line_comment =
+            first == '#' || text.strip_prefix("--").is_some_and(|rest| rest.starts_with(|c: char| c <= ' '));
+        let (length, replacement) = match first {
+            '\'' | '"' => {
+                let length = through(1, first.encode_utf8(&mut [0; 4]));
+                let content = text.get(..length - 1).unwrap_or_default();
+                if (content.len() - content.trim_end_matches('\\').len()) % 2 == 1 {
+                    return masked + "? ...";
+                }
+                // A doubled quote continues the string.
+                (length, Some(if masked.ends_with('?') { "" } else { "?" }))
+            }
+            '`' => (through(1, "`"), None),
+            '/' if text.starts_with("/*!") || text.starts_with("/*M!") => {
+                (text.len() - strip_prefix(text).unwrap_or_default().len(), Some("/*!"))
+            }
+            '/' if text.starts_with("/*") => (through(2, "*/"), Some(" ")),
+            _ if is_line_comment => (through(1, "\n"), Some(" ")),
+            _ if first.is_whitespace() => (length_of(&char::is_whitespace), Some(" ")),
+            _ if first.is_ascii_digit() => (length_of(&|c| is_word_char(c) || c == '.'), Some("?")),
+            _ if is_word_char(first) => (length_of(&is_word_char), None),
+            _ => (first.len_utf8(), None),
+        };
+        let (token, rest) = text.split_at_checked(length).unwrap_or((text, ""));
+        if replacement != Some(" ") || !(masked.is_empty() || masked.ends_with(' ')) {
+            masked.push_str(replacement.unwrap_or(token));
+        }
+        text = rest;
+    }
+    masked
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_value_is_left_in_a_masked_statement() {
+        for (statement, masked) in [
+            (
+                "UPDATE t1 SET a = 'it''s',\n  b = -1.5e3 WHERE `c 2` = \"x\"",
+                "UPDATE t1 SET a = ?, b = -? WHERE `c 2` = ?",
+            ),
+            ("/* for dana */ SELECT x'41', 0x42 -- it's\n, 3--4 # secret", "SELECT x?, ? , ?--? "),
+            ("/*!50000 SET @a = 'b' */", "/*! SET @a = ? */"),
+            (r"SELECT 'a\\', 'b\', 'secret'", "SELECT ?, ? ..."),
+            ("INSERT INTO größe VALUES ('cut off é", "INSERT INTO größe VALUES (?"),
+            ("SELECT '", "SELECT ?"),
+        ] {
+            assert_eq!(mask_values(statement), masked);
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn arbitrary_text_is_masked_without_a_panic(text in "[a1é'\"`\\\\/*!#\\- \n]{0,24}") {
+            mask_values(&text);
+        }
     }
 }

@@ -13,7 +13,12 @@ pub const ABANDON_DATA_COMMAND: &str = "galera-ctl rejoin --abandon-data";
 pub const ACCEPT_DATA_COMMAND: &str = "galera-ctl accept-data";
 
 /// The command that opens the SQL client on the local member.
-pub const SQL_CLIENT_COMMAND: &str = "galera-ctl sql";
+pub const SQL_CLIENT_COMMAND: &str = "galera-ctl sql --local";
+
+/// Returns the command that ends a session. An ID means another session on each member.
+pub fn kill_command(member: &str, session_id: u64) -> String {
+    format!("galera-ctl kill {session_id} --member {member}")
+}
 
 /// The command that manages backups. Needs a subcommand.
 pub const BACKUP_COMMAND: &str = "galera-ctl backup";

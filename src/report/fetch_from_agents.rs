@@ -28,6 +28,7 @@ pub fn collect_member_reports(
 ) -> Vec<(String, String)> {
     let on_chunk = RefCell::new(on_chunk);
     let route = format!("{}?from={}&to={}&max_bytes={}", routes::REPORT, scope.from.0, scope.to.0, scope.max_bytes);
+    let route = if scope.with_statement_logs { route + "&statement_logs=1" } else { route };
     let results = block_on(join_all(members.iter().map(|member| async {
         let mut forward = |report_chunk| (on_chunk.borrow_mut())(member, report_chunk);
         fetch_member_report(client, member, &route, scope.max_bytes, timeout, &mut forward).await

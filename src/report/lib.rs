@@ -256,7 +256,7 @@ mod tests {
         let report = IncidentReporter {
             cluster: &cluster,
             client: &client,
-            scope: ReportWindowAndLimit { from: timestamp, to: timestamp, max_bytes: 1 },
+            scope: ReportWindowAndLimit { from: timestamp, to: timestamp, max_bytes: 1, with_statement_logs: false },
             member_timeout: Duration::from_millis(10),
             requested_by: "a test, known-value-1".into(),
             local_member: None,

@@ -30,6 +30,7 @@ impl IncidentRecorder for FullReportRecorder {
                 from: to.saturating_sub(DEFAULT_REPORT_WINDOW),
                 to,
                 max_bytes: MAX_MEMBER_REPORT_BYTES,
+                with_statement_logs: false,
             },
             member_timeout: MEMBER_REPORT_TIMEOUT,
             requested_by: request.requested_by,

@@ -94,11 +94,15 @@ pub fn refusal_message(reason: &impl std::fmt::Display) -> String {
 
 /// Aligns the cells of `rows` in columns that are `gap` spaces apart. Returns one line per row. Every cell but the last
 /// of a row is padded, so an empty last cell leaves trailing spaces.
-pub fn align_columns<const N: usize>(rows: &[[String; N]], gap: usize) -> Vec<String> {
+pub fn align_columns(rows: &[impl AsRef<[String]>], gap: usize) -> Vec<String> {
     let mut table = TabWriter::new(Vec::new()).minwidth(0).padding(gap);
     for row in rows {
         // Writing to memory cannot fail.
-        let _ = writeln!(table, "{}", row.each_ref().map(|cell| cell.replace(['\t', '\n'], " ")).join("\t"));
+        let _ = writeln!(
+            table,
+            "{}",
+            Vec::from_iter(row.as_ref().iter().map(|cell| cell.replace(['\t', '\n'], " "))).join("\t")
+        );
     }
     String::from_utf8_lossy(&table.into_inner().unwrap_or_default()).lines().map(str::to_owned).collect()
 }

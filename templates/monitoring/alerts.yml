@@ -272,6 +272,37 @@ groups:
       description: At the limit, new clients are rejected. Find the client that holds the connections.
       runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/clients-cannot-connect.md#toomanyconnections"
 
+  - alert: GaleraSessionBlocking
+    expr: group by (deployment, cluster, member) (mariadb_galera_blocking_seconds > 60)
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: A session blocks others on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: Sessions have waited for its locks for minutes. Run `galera-ctl workload` to see its client, and how to end it.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/warnings.md#blockingsession"
+
+  - alert: GaleraTransactionOld
+    expr: group by (deployment, cluster, member) (mariadb_galera_oldest_transaction_seconds > 3 * 3600)
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A transaction has been open for hours on {{ $labels.member }} of {{ $labels.deployment }}/{{ $labels.cluster }}
+      description: InnoDB keeps every old row version meanwhile, which slows queries and fills the disk. Run `galera-ctl workload` to see its client.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/warnings.md#an-old-transaction"
+
+  - alert: GaleraDatabasesGrowing
+    expr: |
+      group by (deployment, cluster) (
+        sum by (deployment, cluster, member) (delta(mariadb_galera_database_size_bytes[1d])) * 7
+          > on (deployment, cluster, member) mariadb_galera_disk_free_bytes
+      )
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: The databases of cluster {{ $labels.deployment }}/{{ $labels.cluster }} fill its disks within a week
+      description: That is at the rate of the last day. Run `galera-ctl workload` to see the largest tables.
+      runbook_url: "{{ $externalLabels.runbook_base_url }}src/guide/troubleshooting/disk-full.md#disknearlyfull"
+
   - alert: GaleraCertificateExpiring
     expr: min by (deployment, cluster) (mariadb_galera_certificate_remaining_seconds) < 30 * 86400
     for: 15m
@@ -336,7 +367,7 @@ groups:
   - alert: GaleraClusterAtRisk
     expr: |
       group by (deployment, cluster, code) (
-        last_over_time(mariadb_galera_warning{code=~"BackupRepositoryFault|ClockSkew|DataQuarantined|IstWindowShort|MaintenanceExpired|MemoryLow|NetworkFault|UnexpectedMember|UnsafeSetting|UnsafeTables|WeakTopology"}[15m])
+        last_over_time(mariadb_galera_warning{code=~"BackupRepositoryFault|ClockSkew|DataQuarantined|IstWindowShort|MaintenanceExpired|MemoryLow|NetworkFault|SettingsDiffer|UnexpectedMember|UnsafeSetting|UnsafeTables|WeakTopology"}[15m])
       )
     for: 60m
     labels: {severity: warning}

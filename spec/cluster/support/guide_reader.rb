@@ -51,7 +51,10 @@ class GuideReader
   private
 
   def local(name) = File.join(@dir, name)
-  def read_only?(block) = block.code.match?(/^galera-ctl (status|backup list|backup transactions|sql -e 'SELECT).*\n\z/)
+
+  def read_only?(block)
+    block.code.match?(/^galera-ctl (status|backup list|backup transactions|sql (--local )?-e 'SELECT).*\n\z/)
+  end
 
   # Cuts a long progress log down to its last message.
   def shorten(output) = output.lines.size > 55 ? "[...]\n#{output[output.rindex(/^\S/)..]}" : output

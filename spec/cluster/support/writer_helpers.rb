@@ -9,8 +9,8 @@ module WriterHelpers
   def proxies = lab.instances_with_job('proxy')
 
   # Opens an application session, which is closed after the example.
-  def connect(instance, port: 3306)
-    options = { user: 'client', password: 'secret', port: port, timeout: 30, connect_timeout: 30 }
+  def connect(instance, port: 3306, timeout: 30)
+    options = { user: 'client', password: 'secret', port: port, timeout: timeout, connect_timeout: 30 }
     session = Lab::Connection.new(lab, lab.address(instance), **options)
     (@sessions ||= []) << session
     session

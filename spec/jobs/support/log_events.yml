@@ -6,6 +6,7 @@ All programs:
   PROGRAM.started: The program has started.
   certificates.reload_failed: The TLS certificates changed on disk, but the new certificates could not be loaded.
   certificates.reloaded: The TLS certificates changed on disk and were reloaded without a restart.
+  audit.write_failed: A statement of `galera-ctl sql` could not be written to the audit log. The session continues.
   config.unusable: A job's configuration could not be read while the job was being stopped. The stop continues.
   hook.failed: An operator hook failed or timed out.
   hook.output: An operator hook printed a line of output.
@@ -137,6 +138,10 @@ Agent:
   events.reconcile_failed: The agent could not check or change which scheduled events are enabled on this member. It retries every second.
   events.unrecorded: No member runs the scheduled event, and none knows whether it should run. Enable or disable it with `ALTER EVENT`.
   sessions.killed: The agent killed a user's sessions, because a deploy locked or dropped one of its accounts.
+  settings.applied: The agent gave a variable the value of an override, or the manifest's value again.
+  settings.apply_failed: This member could not apply an override.
+  access.expired: The agent dropped a temporary account at the end of its lifetime.
+  access.drop_failed: An expired temporary account could not be dropped. The agent retries.
   sessions.kill_failed: The agent could not end the sessions of a locked or dropped account. It retries every 2 seconds.
   stall.ended: A removed member can apply writes again, and reconnects.
   stall.removed: This member left the cluster because it blocked writes.
@@ -154,6 +159,7 @@ Agent:
 
 Proxy:
   proxy.adopted: The proxy took over an HAProxy that was already running.
+  proxy.clients_unreported: The proxy could not tell a member who its clients are, so `galera-ctl workload` shows the proxy's address.
   proxy.full: A port reached its connection limit. New clients are rejected.
   proxy.full_cleared: A port is below its connection limit again.
   proxy.haproxy_exited: HAProxy exited unexpectedly. monit restarts the proxy.

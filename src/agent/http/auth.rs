@@ -6,7 +6,7 @@ use axum::http::header::{ORIGIN, WWW_AUTHENTICATE};
 use axum::middleware::Next;
 use axum::response::IntoResponse;
 use axum::response::Response;
-use host::agent_api::routes::{GUIDE, METRICS, RELEASE_HEADER, STATUS_PAGE};
+use host::agent_api::routes::{GUIDE, METRICS, RELEASE_HEADER, STATUS_PAGE, WORKLOAD_PAGE};
 use protocol::compatibility::RELEASE;
 
 use super::connections::ConnectionAuth;
@@ -34,12 +34,13 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
 
 /// Middleware for a connection that lacks a required client certificate. The allowed routes still require a password.
 pub(super) async fn allow_only_monitoring(request: Request, next: Next) -> Response {
-    if is_monitoring_route(&request) {
+    // A browser has no client certificate. That page needs the agent's own password.
+    if is_monitoring_route(&request) || request.uri().path() == WORKLOAD_PAGE {
         return next.run(request).await;
     }
     error_response(
         StatusCode::FORBIDDEN,
-        format!("a client certificate is required, except for {GUIDE}, {STATUS_PAGE} and {METRICS}"),
+        format!("a client certificate is required, except for {GUIDE}, {STATUS_PAGE}, {WORKLOAD_PAGE} and {METRICS}"),
     )
 }
 

@@ -15,7 +15,7 @@ use anyhow::Result;
 use axum::Router;
 use axum::body::Body;
 use axum::http::header::CONNECTION;
-use axum::http::{HeaderValue, Request, Response};
+use axum::http::{HeaderValue, Request, Response, StatusCode};
 use axum::middleware::from_fn;
 use futures_util::future::select;
 use host::log;
@@ -30,7 +30,7 @@ use tokio::time::timeout;
 
 use super::auth::allow_only_monitoring;
 use super::tls::{AcceptedStream, TlsOrPlaintextAcceptor};
-use super::write_timeout::WriteTimeoutStream;
+use super::write_timeout::{WriteTimeoutStream, WriteTimeoutSwitch};
 
 const MAX_CONNECTIONS: usize = 128;
 const MAX_ANONYMOUS_PER_SOURCE: usize = 16;
@@ -202,11 +202,12 @@ async fn serve_connection(
 ) {
     let _ = stream.set_nodelay(true);
     let was_reloaded = acceptor.as_ref().map(TlsOrPlaintextAcceptor::watch_for_reload);
+    let switch = WriteTimeoutSwitch::default();
     let accepted = match acceptor {
-        None => Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream))),
-        Some(acceptor) => {
-            timeout(HEADER_TIMEOUT, acceptor.accept(stream)).await.unwrap_or(Err(ErrorKind::TimedOut.into()))
-        }
+        None => Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream, switch.clone()))),
+        Some(acceptor) => timeout(HEADER_TIMEOUT, acceptor.accept(stream, switch.clone()))
+            .await
+            .unwrap_or(Err(ErrorKind::TimedOut.into())),
     };
     let routes = match accepted {
         Ok(AcceptedStream::TlsWithoutCertificate(_)) => routes.layer(from_fn(allow_only_monitoring)),
@@ -217,12 +218,14 @@ async fn serve_connection(
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(auth.clone());
+        request.extensions_mut().insert(switch.clone());
         let (pending, auth) = (routes.call(request), auth.clone());
         // The client must make a new handshake, in which both sides verify the other against the current files.
         let has_old_certificates = was_reloaded.as_ref().is_some_and(|was_reloaded| was_reloaded());
         async move {
             let mut response: Response<Body> = pending.await?;
-            if !auth.is_authenticated() || has_old_certificates {
+            let is_upgrade = response.status() == StatusCode::SWITCHING_PROTOCOLS;
+            if !is_upgrade && (!auth.is_authenticated() || has_old_certificates) {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             Ok::<_, std::convert::Infallible>(response)
@@ -230,10 +233,10 @@ async fn serve_connection(
     });
     match accepted {
         Ok(AcceptedStream::Plain(stream)) => {
-            let _ = http.serve_connection(TokioIo::new(stream), service).await;
+            let _ = http.serve_connection(TokioIo::new(stream), service).with_upgrades().await;
         }
         Ok(AcceptedStream::Tls(stream) | AcceptedStream::TlsWithoutCertificate(stream)) => {
-            let _ = http.serve_connection(TokioIo::new(stream), service).await;
+            let _ = http.serve_connection(TokioIo::new(stream), service).with_upgrades().await;
         }
         Err(_) => {}
     }

@@ -4,6 +4,7 @@
 //! - [`responses`]: JSON and error responses.
 
 pub mod auth;
+pub(crate) mod blocking;
 #[cfg(test)]
 mod connection_reuse_tests;
 pub mod connections;
@@ -14,4 +15,4 @@ pub mod responses;
 pub mod tls;
 #[cfg(test)]
 mod tls_migration_tests;
-mod write_timeout;
+pub(crate) mod write_timeout;

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::write_timeout::WriteTimeoutStream;
+use super::write_timeout::{WriteTimeoutStream, WriteTimeoutSwitch};
 
 /// Accepts HTTPS connections, and also plain HTTP on the same port if `allow_plaintext` is set.
 #[derive(Clone)]
@@ -53,14 +53,15 @@ impl TlsOrPlaintextAcceptor {
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
+        switch: WriteTimeoutSwitch,
     ) -> std::io::Result<AcceptedStream<WriteTimeoutStream<TcpStream>>> {
         const HANDSHAKE: u8 = 22;
         let mut first = [0; 1];
         if self.also_plain && stream.peek(&mut first).await? > 0 && first != [HANDSHAKE] {
-            return Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream)));
+            return Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream, switch)));
         }
         let tls = self.tls.borrow().clone();
-        let stream = Box::new(tls.accept(WriteTimeoutStream::new(stream)).await?);
+        let stream = Box::new(tls.accept(WriteTimeoutStream::new(stream, switch)).await?);
         if self.requires_client_certificate && stream.get_ref().1.peer_certificates().is_none() {
             return Ok(AcceptedStream::TlsWithoutCertificate(stream));
         }

@@ -3,6 +3,8 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -12,16 +14,27 @@ use tokio::time::{Sleep, sleep};
 /// Maximum time that a write may block because the client is not reading.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Lets a handler end the write timeout of its connection.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct WriteTimeoutSwitch(Arc<AtomicBool>);
+
+impl WriteTimeoutSwitch {
+    pub(crate) fn turn_off(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
 /// Wraps a stream so that a write fails with `TimedOut` if it makes no progress.
 pub(crate) struct WriteTimeoutStream<S> {
     stream: S,
     timeout: Duration,
+    switch: WriteTimeoutSwitch,
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S: Unpin> WriteTimeoutStream<S> {
-    pub(crate) fn new(stream: S) -> WriteTimeoutStream<S> {
-        WriteTimeoutStream { stream, timeout: WRITE_TIMEOUT, deadline: None }
+    pub(crate) fn new(stream: S, switch: WriteTimeoutSwitch) -> WriteTimeoutStream<S> {
+        WriteTimeoutStream { stream, timeout: WRITE_TIMEOUT, switch, deadline: None }
     }
 
     fn poll_with_timeout<T>(
@@ -32,6 +45,9 @@ impl<S: Unpin> WriteTimeoutStream<S> {
         if let Poll::Ready(written) = write(Pin::new(&mut self.stream), cx) {
             self.deadline = None;
             return Poll::Ready(written);
+        }
+        if self.switch.0.load(Ordering::Relaxed) {
+            return Poll::Pending;
         }
         let timeout = self.timeout;
         ready!(self.deadline.get_or_insert_with(|| Box::pin(sleep(timeout))).as_mut().poll(cx));
@@ -70,7 +86,10 @@ mod tests {
     fn write_times_out_when_the_client_stops_reading() {
         let (ours, _theirs) = tokio::io::duplex(64);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        let mut stream = WriteTimeoutStream { timeout: Duration::from_millis(20), ..WriteTimeoutStream::new(ours) };
+        let mut stream = WriteTimeoutStream {
+            timeout: Duration::from_millis(20),
+            ..WriteTimeoutStream::new(ours, WriteTimeoutSwitch::default())
+        };
         let error = runtime.block_on(stream.write_all(&[0; 100])).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }

@@ -122,6 +122,19 @@ metrics! {
 }
 
 metrics! {
+    /// The work inside a member's server.
+    WORKLOAD_METRICS:
+    LOCK_WAITS = gauge "mariadb_galera_lock_waits" []
+        "Number of sessions that wait for a lock on a row or a table.";
+    BLOCKING_SECONDS = gauge "mariadb_galera_blocking_seconds" []
+        "Longest time for which one session has kept others waiting for its locks, in seconds. 0 if none waits.";
+    OLDEST_TRANSACTION_SECONDS = gauge "mariadb_galera_oldest_transaction_seconds" []
+        "Age of the oldest open InnoDB transaction, in seconds. 0 if there is none.";
+    DATABASE_SIZE_BYTES = gauge "mariadb_galera_database_size_bytes" [database]
+        "Size of the table files of each of the 100 largest databases, in bytes. Measured once a minute.";
+}
+
+metrics! {
     /// Disks and certificates of a member.
     HOST_METRICS:
     DISK_SIZE_BYTES = gauge "mariadb_galera_disk_size_bytes" []

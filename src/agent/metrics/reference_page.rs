@@ -66,6 +66,7 @@ fn metrics_reference_is_current() {
     let sections = [
         ("Member", "The agent exports the state of its member.", catalog_rows(catalog::MEMBER_METRICS)),
         ("Replication", "The agent exports its member's view of Galera.", catalog_rows(catalog::REPLICATION_METRICS)),
+        ("Workload", "The agent samples its server every 5 seconds.", catalog_rows(catalog::WORKLOAD_METRICS)),
         ("Disks and certificates", HOST_INTRODUCTION, catalog_rows(catalog::HOST_METRICS)),
         ("Backups", BACKUP_INTRODUCTION, catalog_rows(catalog::BACKUP_METRICS)),
         ("Diagnosis", CLUSTER_INTRODUCTION, catalog_rows(catalog::CLUSTER_METRICS)),

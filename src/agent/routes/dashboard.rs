@@ -25,7 +25,7 @@ use crate::snapshot::OBSERVATION_TIMED_OUT;
 use crate::state::AgentState;
 
 pub(super) const STYLE: &str = include_str!("../templates/dashboard.css");
-const SCRIPT: &str = include_str!("../templates/dashboard.js");
+pub(super) const SCRIPT: &str = include_str!("../templates/dashboard.js");
 const MAX_BACKUPS: usize = 5;
 const MAX_EVENTS: usize = 8;
 

@@ -37,6 +37,7 @@ struct ReportQuery {
     from_ms: Option<u64>,
     to_ms: Option<u64>,
     max_bytes: Option<u64>,
+    with_statement_logs: bool,
 }
 
 impl ReportQuery {
@@ -49,7 +50,12 @@ impl ReportQuery {
                 "from" => params.from_ms = Some(number),
                 "to" => params.to_ms = Some(number),
                 "max_bytes" => params.max_bytes = Some(number),
-                _ => return Err(format!("unknown query parameter {name}: expected from, to or max_bytes")),
+                "statement_logs" => params.with_statement_logs = number != 0,
+                _ => {
+                    return Err(format!(
+                        "unknown query parameter {name}: expected from, to, max_bytes or statement_logs"
+                    ));
+                }
             }
         }
         Ok(params)
@@ -74,6 +80,7 @@ async fn handle_report(State(agent): State<Arc<AgentState>>, RawQuery(query): Ra
         from: params.from_ms.map_or(to.saturating_sub(DEFAULT_REPORT_WINDOW), Timestamp),
         to,
         max_bytes: params.max_bytes.unwrap_or(MAX_MEMBER_REPORT_BYTES).min(MAX_MEMBER_REPORT_BYTES),
+        with_statement_logs: params.with_statement_logs,
     };
     let (sender, queue) = mpsc::channel::<Vec<u8>>(CHUNK_QUEUE_CAPACITY);
     let (runtime, deadline) = (Handle::current(), Instant::now() + COLLECTION_TIMEOUT);
@@ -116,7 +123,7 @@ mod tests {
         assert_eq!(ReportQuery::parse(""), Ok(ReportQuery::default()));
         assert_eq!(
             ReportQuery::parse("from=1&max_bytes=9"),
-            Ok(ReportQuery { from_ms: Some(1), to_ms: None, max_bytes: Some(9) })
+            Ok(ReportQuery { from_ms: Some(1), to_ms: None, max_bytes: Some(9), with_statement_logs: false })
         );
         for bad in ["from=x", "from", "when=1", "from=-1"] {
             assert!(ReportQuery::parse(bad).is_err(), "{bad}");

@@ -28,6 +28,7 @@ use crate::metrics::catalog;
 use crate::metrics::text_format::{IdentityLabels, MetricsWriter};
 use crate::observer::global_status::GlobalStatus;
 use crate::state::AgentState;
+use crate::workload_monitor::WorkloadSample;
 
 pub(crate) fn routes() -> Router<Arc<AgentState>> {
     Router::new().route(routes::METRICS, get(handle_metrics))
@@ -46,6 +47,9 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
     }
     write_process_metrics(&mut writer);
     write_consistency_metrics(&mut writer, &agent.consistency.record());
+    if let Some(sample) = agent.workload.borrow().as_ref() {
+        write_workload_metrics(&mut writer, sample);
+    }
     if let Some(snapshot) = snapshot {
         writer.write(catalog::OBSERVATION_AGE_SECONDS, snapshot.age().as_secs_f64());
         writer.write(catalog::POSITION_AGE_SECONDS, snapshot.position_age().as_secs_f64());
@@ -61,6 +65,15 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> MetricsWriter {
 fn write_health_metrics(writer: &mut MetricsWriter, health: &MemberHealth) {
     writer.write(catalog::HEALTHY, health.healthy);
     writer.write_labeled(catalog::HEALTH, &[health.state.code()], 1);
+}
+
+fn write_workload_metrics(writer: &mut MetricsWriter, WorkloadSample { summary, databases }: &WorkloadSample) {
+    writer.write(catalog::LOCK_WAITS, summary.lock_waits);
+    writer.write(catalog::BLOCKING_SECONDS, summary.blocker.as_ref().map_or(0, |it| it.blocking_secs) as f64);
+    writer.write(catalog::OLDEST_TRANSACTION_SECONDS, summary.oldest_transaction_secs as f64);
+    for size in databases.iter() {
+        writer.write_labeled(catalog::DATABASE_SIZE_BYTES, &[&size.database], size.bytes as f64);
+    }
 }
 
 fn write_consistency_metrics(writer: &mut MetricsWriter, record: &ConsistencyRecord) {

@@ -2,6 +2,7 @@
 
 pub mod cf_status;
 pub mod commands;
+pub mod daily_work;
 pub mod dashboard;
 pub mod data_check;
 pub mod definition_digests;
@@ -12,4 +13,6 @@ pub mod maintenance;
 pub mod metrics;
 pub mod observation;
 pub mod relay;
+pub mod sql_tunnel;
+pub mod workload_page;
 pub mod writer;

@@ -1,12 +1,14 @@
 //! The routes through which the proxies and the other members follow the writer role, and a switchover moves it.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::pin::pin;
 use std::sync::Arc;
 
-use axum::extract::{RawQuery, State};
+use axum::extract::{FromRequest, RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use futures_util::future::{Either, select};
 use host::agent_api::routes::{self, AcceptedResponse, DrainClientsBody, WriterQuery, WriterStatusResponse};
 use host::log;
 use protocol::compatibility::{Exact, RELEASE};
@@ -38,13 +40,38 @@ pub(crate) async fn handle_status(
     let mut statuses = agent.writer.status.clone();
     let is_news = |status: &Option<WriterStatus>| status.as_ref().is_some_and(|s| Some(revision(s)) != query.revision);
     // After a timeout, the caller gets the unchanged status.
-    let _ = timeout(routes::WRITER_WAIT, statuses.wait_for(is_news)).await;
+    let news = async { drop(timeout(routes::WRITER_WAIT, statuses.wait_for(is_news)).await) };
+    let are_clients_wanted = match headers.get(routes::PROXY_NAME_HEADER).and_then(|name| name.to_str().ok()) {
+        Some(proxy) => {
+            matches!(select(pin!(agent.proxy_clients.wait_until_wanted(proxy)), pin!(news)).await, Either::Left(_))
+        }
+        None => {
+            news.await;
+            false
+        }
+    };
+    let request_for_clients = are_clients_wanted.then_some([(routes::CLIENTS_WANTED_HEADER, "1")]);
     let status = statuses.borrow().clone();
     let response = match status {
         Some(status) => Json(WriterStatusResponse { revision: revision(&status), status }).into_response(),
         None => error_response(StatusCode::SERVICE_UNAVAILABLE, "this member takes part in no writer election"),
     };
-    (identity, [(routes::RELEASE_HEADER, RELEASE)], response).into_response()
+    (identity, [(routes::RELEASE_HEADER, RELEASE)], request_for_clients, response).into_response()
+}
+
+/// Checks the key before it reads the body.
+pub(crate) async fn handle_clients(State(agent): State<Arc<AgentState>>, request: Request) -> Response {
+    if !agent.credentials.matches_proxy_headers(request.headers()) {
+        return unauthorized_response();
+    }
+    request.extensions().get().inspect(|connection: &&ConnectionAuth| connection.mark_authenticated());
+    match Json::from_request(request, &()).await {
+        Ok(Json(body)) => {
+            agent.proxy_clients.on_report(body);
+            Json(AcceptedResponse { message: "received".into() }).into_response()
+        }
+        Err(rejection) => error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
+    }
 }
 
 fn revision(status: &WriterStatus) -> u64 {

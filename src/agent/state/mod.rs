@@ -1,5 +1,6 @@
 //! The state that the agent's threads and handlers share. It depends on none of the threads that use it.
 
+pub(crate) mod proxy_clients;
 pub(crate) mod stall_status;
 pub(crate) mod writer_handle;
 pub(crate) mod writer_requests;
@@ -26,6 +27,7 @@ use protocol::types::observation::SqlProbe;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use self::proxy_clients::ProxyClients;
 use self::stall_status::StallStatus;
 use self::writer_handle::WriterHandle;
 use crate::causal_read::CausalReader;
@@ -33,7 +35,9 @@ use crate::cluster_poller::{DiagnosedClusterPoll, SharedClusterPoll, latest_poll
 use crate::http::credentials::BasicAuthCredentials;
 use crate::maintenance::MaintenanceManager;
 use crate::serving_peer_monitors::ServingPeerMonitor;
+use crate::settings_monitor::SettingsMonitor;
 use crate::snapshot::{MAX_OBSERVATION_AGE, OBSERVATION_INTERVAL, ObservationSnapshot};
+use crate::workload_monitor::WorkloadSamples;
 
 #[derive(Debug)]
 pub(crate) struct AgentState {
@@ -51,6 +55,9 @@ pub(crate) struct AgentState {
     pub(crate) wake_observer: SyncSender<()>,
     pub(crate) snapshot: watch::Receiver<Option<Arc<ObservationSnapshot>>>,
     pub(crate) cluster_poll: SharedClusterPoll,
+    pub(crate) proxy_clients: ProxyClients,
+    pub(crate) settings: Arc<SettingsMonitor>,
+    pub(crate) workload: WorkloadSamples,
 }
 
 impl AgentState {

@@ -11,7 +11,7 @@ use crate::binlog::reader::BinlogReader;
 use crate::binlog::row_changes::{RowChangeCounter, TableChange};
 use crate::binlog::{BinlogEventRole, BinlogTransaction, TransactionCounter};
 use crate::rules::binlog_chain::BinlogSegment;
-use crate::table_argument::format_name;
+use host::sql::table_argument::format_name;
 
 /// A transaction or DDL statement read from an archived binlog segment.
 #[derive(Debug, Clone, PartialEq, Eq, displaydoc::Display)]

@@ -10,7 +10,7 @@ use std::io::{self, BufRead, BufReader};
 use flate2::bufread::ZlibDecoder;
 
 use crate::binlog::TABLE_MAP_EVENT;
-use crate::table_argument::format_name;
+use host::sql::table_argument::format_name;
 
 /// Size of the CRC32 that ends every event. Binlogs without checksums are not archived.
 const CHECKSUM_BYTES: u64 = 4;

@@ -6,7 +6,7 @@ use galera::statement_text::strip_prefixes;
 use crate::binlog::archived_transaction::ArchivedTransaction;
 use crate::binlog::query_event::QueryEvent;
 use crate::binlog::row_changes::ChangeKind;
-use crate::table_argument::{TableArgument, comparable_name};
+use host::sql::table_argument::{TableArgument, comparable_name};
 
 /// The reason why a transaction may have changed a table, from the least to the most certain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

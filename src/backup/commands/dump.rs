@@ -1,31 +1,27 @@
 //! The `dump` command: writes a database or some tables from a backup to standard output as SQL.
 
-use std::fs::{File, Permissions};
+use std::fs::File;
 use std::io::{BufWriter, IsTerminal};
-use std::os::fd::AsFd;
-use std::os::unix::fs::PermissionsExt;
 
 use anyhow::{Context, Result};
-use host::config::ConfigError;
+use dump::output::{print_notes, reserve_stdout};
 use host::program::progress_meter::ProgressMeter;
 use host::sql::unsupported_tables::find_non_innodb_tables;
 use protocol::backup_status::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
-use protocol::types::unsupported_tables::TableCountWithExamples;
 
 use crate::args::DumpArgs;
 use crate::commands::unpack::{print_extract_source, resolve_extract_source, unpack_and_replay_to_restore_point};
 use crate::context::BackupContext;
 use crate::output::{format_non_innodb_warning, print_wrapped};
 use crate::rebuild::scratch_server::ScratchServer;
-use crate::sql_dump::DumpSelection;
-use crate::sql_dump::stored_objects::{dump_commands, write_stored_objects};
-use crate::sql_dump::tables::{DumpedObject, ObjectKind, select_objects, write_tables};
-use crate::table_argument::format_name;
+use dump::DumpSelection;
+use dump::stored_objects::{dump_commands, write_stored_objects};
+use dump::tables::{select_objects, write_tables};
 
 /// Writes an SQL dump to standard output, and all messages to standard error.
 pub fn dump_tables(context: &BackupContext, args: &DumpArgs) -> Result<ProgramExit> {
-    let selection = parse_selection(args).map_err(ConfigError::new)?;
+    let selection = args.selection.parse()?;
     let output = reserve_stdout()?;
     let point = resolve_extract_source(context, &args.target)?;
     context.run_exclusively(BackupTask::Restore, || {
@@ -47,17 +43,6 @@ pub fn dump_tables(context: &BackupContext, args: &DumpArgs) -> Result<ProgramEx
     })
 }
 
-fn parse_selection(args: &DumpArgs) -> Result<DumpSelection, String> {
-    let database = args.database.trim();
-    let unquoted = database.strip_circumfix('`', '`').map(|name| name.replace("``", "`"));
-    Ok(DumpSelection {
-        database: unquoted.unwrap_or_else(|| database.to_owned()),
-        tables: args.table.iter().map(|name| name.parse()).collect::<Result<_, _>>()?,
-        with_history: !args.skip_history,
-        with_triggers: !args.skip_triggers,
-    })
-}
-
 /// Returns whether the dump may include `file`, which is `database/table` in the encoding of file names. That encoding
 /// replaces special characters with a sequence that starts with `@`.
 fn may_include_file(selection: &DumpSelection, file: &str) -> bool {
@@ -66,24 +51,6 @@ fn may_include_file(selection: &DumpSelection, file: &str) -> bool {
     let mut readings = selection.tables.iter().flat_map(|argument| argument.readings());
     let may_be_selected = selection.tables.is_empty() || readings.any(|(_, name)| may_be(table, &name));
     may_be(database, &selection.database) && may_be_selected
-}
-
-/// Makes the file to which standard output is redirected private to its owner. The shell has created it as root, so this
-/// must run before root is dropped.
-pub(crate) fn restrict_output_file() -> Result<()> {
-    let output = File::from(std::io::stdout().as_fd().try_clone_to_owned()?);
-    if output.metadata()?.is_file() {
-        output.set_permissions(Permissions::from_mode(0o600)).context("could not make the dump's file private")?;
-    }
-    Ok(())
-}
-
-/// Returns the only handle to standard output. Whatever this process or its children print afterwards goes to standard
-/// error, so no message can end up in the dump.
-fn reserve_stdout() -> Result<File> {
-    let output = std::io::stdout().as_fd().try_clone_to_owned().context("could not duplicate standard output")?;
-    nix::unistd::dup2_stdout(std::io::stderr()).context("could not redirect messages to standard error")?;
-    Ok(output.into())
 }
 
 fn write_dump(
@@ -110,30 +77,6 @@ fn write_dump(
         commands.iter_mut().map(|command| write_stored_objects(command, &log_path, &mut output)).sum()
     })?;
     drop(meter);
-    print_history_note(&objects, selection.with_history);
-    if replaced_definers > 0 {
-        print_wrapped(&format!(
-            "Note: the user who loads this dump becomes the definer of its triggers, views, routines and events \
-             ({replaced_definers} in total). They will run with that user's privileges."
-        ));
-    }
+    print_notes(&objects, selection, replaced_definers);
     Ok(())
-}
-
-/// Says whether the dump includes the history of its system-versioned tables, if it has any.
-fn print_history_note(objects: &[DumpedObject], with_history: bool) {
-    let versioned = objects.iter().filter(|object| object.kind == ObjectKind::VersionedTable);
-    let tables: Vec<_> = versioned.map(|object| format_name(&object.name)).collect();
-    if tables.is_empty() {
-        return;
-    }
-    let tables = TableCountWithExamples::from_names(tables);
-    print_wrapped(&if with_history {
-        format!(
-            "Note: the dump includes the history of these system-versioned tables: {tables}. The user who loads it \
-             needs the BINLOG REPLAY privilege. To dump only the current rows, add --skip-history."
-        )
-    } else {
-        format!("Note: the dump has only the current rows of these system-versioned tables: {tables}.")
-    });
 }

@@ -19,7 +19,7 @@ use crate::output::json::transaction_to_json;
 use crate::output::print_wrapped;
 use crate::rebuild::restore_point::{RestorePoint, archive_gap, select_backup};
 use crate::rules::recovery_target::{RecoveryTarget, backups_beyond, chain_of, earliest_recovery_time};
-use crate::table_argument::{TableArgument, format_name};
+use host::sql::table_argument::{TableArgument, format_name};
 
 /// Prints the archived transactions that follow a backup and match the filters in `args`.
 pub fn list_transactions(context: &BackupContext, args: &TransactionsArgs) -> Result<ProgramExit> {

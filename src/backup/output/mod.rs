@@ -19,8 +19,8 @@ use crate::binlog::archived_transaction::ArchivedTransaction;
 use crate::repository::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 use crate::rules::coverage::BackupReach;
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, last_id_in_backup};
-use crate::table_argument::format_name;
 use crate::tables::checks::format_table_list;
+use host::sql::table_argument::format_name;
 
 /// Prints a message to standard output, wrapped to the terminal width.
 pub(crate) fn print_wrapped(message: &str) {

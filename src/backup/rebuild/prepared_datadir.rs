@@ -13,15 +13,16 @@ use anyhow::{Context, Result, bail, ensure};
 use host::files::enlarge_pipe_buffer;
 use host::mariadbd;
 use host::mariadbd::datadir::RESTORE_DIR_SUFFIX;
+use host::processes::tool_process::{KillOnDropChild, ensure_tool_succeeded, logged_tool_error};
 use host::program::progress_meter::{ProgressMeter, WorkUnit};
 use protocol::rules::restore::disk_bytes_for_restore;
 
 use crate::context::BackupContext;
-use crate::io_guards::{KillOnDropChild, bytes_above_disk_reserve, ensure_disk_reserve, run_with_stall_timeout};
+use crate::io_guards::{bytes_above_disk_reserve, ensure_disk_reserve, run_with_stall_timeout};
 use crate::rebuild::mariabackup_log::{MariabackupSummary, parse_summary};
 use crate::rebuild::scratch_server;
 use crate::rebuild::server_settings::to_server_options;
-use crate::rebuild::tool_errors::{ensure_tool_succeeded, logged_tool_error, mariabackup_failure_cause};
+use crate::rebuild::tool_errors::mariabackup_failure_cause;
 use crate::repository::manifest::BackupManifest;
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, data_object_key_from_manifest};
 use crate::sandbox::Sandbox;

@@ -11,6 +11,7 @@ use galera::position::Position;
 use host::files::{remove_durably, write_atomically};
 use host::log;
 use host::mariadbd::datadir::DataDir;
+use host::processes::tool_process::KillOnDropChild;
 use host::processes::{ProcessHandle, kill_clients_of_socket};
 use host::random::random_uuid;
 use host::sql::gtid_counter::{first_sequence_at, raise_gtid_counter};
@@ -20,7 +21,7 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 
 use crate::context::BackupContext;
-use crate::io_guards::{KillOnDropChild, run_with_stall_timeout};
+use crate::io_guards::run_with_stall_timeout;
 use crate::output::restore_review::RestoreReview;
 use crate::rebuild::prepared_datadir::PreparedDatadir;
 use crate::rebuild::tool_errors::server_startup_error;

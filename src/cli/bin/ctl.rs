@@ -15,10 +15,14 @@ use protocol::exit_codes::ProgramExit;
 
 use crate::arbitrator::config::ArbitratorConfig;
 use crate::ctl::accept_data::AcceptDataArgs;
+use crate::ctl::access::AccessSubcommand;
 use crate::ctl::backup::BackupArgs;
 use crate::ctl::bootstrap::BootstrapArgs;
 use crate::ctl::check_data::CheckDataArgs;
+use crate::ctl::command_log::{own_command_line, record_command};
+use crate::ctl::dump::DumpArgs;
 use crate::ctl::journal_events::EventsArgs;
+use crate::ctl::kill::KillArgs;
 use crate::ctl::maintenance::MaintenanceArgs;
 use crate::ctl::read_only::ReadOnlySubcommand;
 use crate::ctl::rejoin::RejoinArgs;
@@ -27,9 +31,11 @@ use crate::ctl::rolling::repair::RepairArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
 use crate::ctl::rotation::MemberSubcommand;
 use crate::ctl::runbook::RunbookArgs;
+use crate::ctl::settings::SettingsArgs;
 use crate::ctl::sql::SqlArgs;
 use crate::ctl::status::{self, ClusterClientConfig, StatusArgs, StatusVerbosity};
 use crate::ctl::switchover::SwitchoverArgs;
+use crate::ctl::workload::WorkloadArgs;
 use crate::ctl::{JsonArgs, local_status, upgrade_check, vm_checks};
 
 const MEMBER_CONFIG: &str = "/var/vcap/jobs/mariadb/config/member.yml";
@@ -80,13 +86,52 @@ enum CtlSubcommand {
         ("Look up a code", "galera-ctl runbook DiskFull"),
     ]))]
     Runbook(RunbookArgs),
-    /// Open an SQL session on this member as the administrator
+    /// Show lock waits, transactions, statements and sizes
+    ///
+    /// Shows the writer unless you name a member. Each session has its client's address, also behind a proxy.
+    #[command(after_help = examples(&[
+        ("Find out why the database is slow", "galera-ctl workload"),
+        ("Refresh every 2 seconds, like top", "galera-ctl workload --watch"),
+    ]))]
+    Workload(WorkloadArgs),
+    /// End a session, or all sessions of a user
+    ///
+    /// The session can be on any member. Its open transaction is rolled back.
+    #[command(after_help = examples(&[
+        ("End the session that holds a lock", "galera-ctl kill 4711"),
+        ("Disconnect an application", "galera-ctl kill --user shop"),
+    ]))]
+    Kill(KillArgs),
+    /// Open an SQL session on the writer as the administrator
+    ///
+    /// The session ends when the writer changes. Without proxies, it is on this member.
     #[command(after_help = examples(&[
         ("Open an interactive session", "galera-ctl sql"),
         ("Run one statement in the database shop", "galera-ctl sql -e 'SHOW TABLES' shop"),
-        ("List the sessions", "galera-ctl sql -e 'SHOW PROCESSLIST'"),
+        ("List the sessions of this member", "galera-ctl sql --local -e 'SHOW PROCESSLIST'"),
     ]))]
     Sql(SqlArgs),
+    /// Change a server variable on all members, without a restart
+    ///
+    /// An override also reaches members that are down or join later. It lasts until you unset it, or the manifest
+    /// changes that option.
+    #[command(after_help = examples(&[
+        ("End statements after 30 seconds", "galera-ctl settings set max_statement_time 30"),
+        ("List the overrides as YAML for the manifest", "galera-ctl settings"),
+    ]))]
+    Settings(SettingsArgs),
+    /// Create, list or drop temporary accounts
+    ///
+    /// At the end of its lifetime, an account is dropped and its sessions are ended.
+    #[command(subcommand, after_help = examples(&[
+        ("Let dana read one database for a day", "galera-ctl access grant dana --database shop --for 1d"),
+    ]))]
+    Access(AccessSubcommand),
+    /// Print a live database or some of its tables as SQL
+    ///
+    /// The dump is a consistent snapshot from a standby. It fails if the schema of its tables changes meanwhile.
+    #[command(after_help = examples(&[("Dump one database", "galera-ctl dump --database shop > shop.sql")]))]
+    Dump(DumpArgs),
     /// Make another member the writer
     ///
     /// Open transactions are given time to finish. Then the old writer ends all application sessions, and the new writer
@@ -217,7 +262,8 @@ fn help_template() -> String {
     const HEADINGS: [&str; 3] = ["Everyday commands", "Recovery commands", "Rarely used commands"];
     let [everyday, recovery, rare] = HEADINGS;
     let heading_of = |name: &str| match name {
-        "status" | "runbook" | "sql" | "switchover" | "maintenance" | "backup" => everyday,
+        "status" | "runbook" | "workload" | "kill" | "sql" | "settings" | "access" | "dump" => everyday,
+        "switchover" | "maintenance" | "backup" => everyday,
         "diagnose" | "bootstrap" | "rejoin" | "repair" | "accept-data" | "check-data" | "events" | "report" => recovery,
         _ => rare,
     };
@@ -239,7 +285,15 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         (CtlSubcommand::Backup(_), Some(_)) => {
             return Err(ConfigError::new("--config does not apply to `galera-ctl backup`").into());
         }
-        (CtlSubcommand::Backup(args), None) => return args.run(),
+        (CtlSubcommand::Backup(args), None) => {
+            // `galera-backup` replaces this process, and reports a configuration that cannot be read.
+            if args.is_change()
+                && let Ok(config) = config::load(Path::new(MEMBER_CONFIG))
+            {
+                record_command(&config, own_command_line());
+            }
+            return args.run();
+        }
         (CtlSubcommand::Runbook(args), _) => return args.run(),
         (CtlSubcommand::Status(args), None) if vm_checks::is_arbitrator_vm() => {
             return run_status_on_arbitrator(args, StatusVerbosity::Summary);
@@ -252,9 +306,49 @@ fn run(arguments: Args) -> Result<ProgramExit> {
     }
     let config_path = arguments.config.as_deref().unwrap_or(Path::new(MEMBER_CONFIG));
     let config: MemberConfig = config::load(config_path)?;
+    // Some network file systems have no permissions.
+    if let CtlSubcommand::Dump(_) = arguments.command
+        && let Err(error) = dump::output::restrict_output_file()
+    {
+        command_line::print_error("warning", format!("{error:#}"));
+    }
     // The admin account uses unix_socket authentication, and no subcommand needs root.
     switch_to_user(&config.mariadb.user, config_path)?;
-    match arguments.command {
+    std::thread::scope(|scope| {
+        if let Some(command) = describe_if_recorded(&arguments.command) {
+            scope.spawn(|| record_command(&config, command));
+        }
+        run_on_member(arguments.command, config.clone(), config_path)
+    })
+}
+
+/// Returns the text for the journal if the command can change something, or copies data.
+fn describe_if_recorded(command: &CtlSubcommand) -> Option<String> {
+    use CtlSubcommand as C;
+    let is_recorded = match command {
+        C::Sql(args) => return Some(args.describe()),
+        C::Settings(args) => return args.describe_change(),
+        C::Kill(_) | C::Dump(_) | C::Switchover(_) | C::Restart(_) | C::Member(_) | C::ReadOnly(_) => true,
+        C::Access(command) => !matches!(command, AccessSubcommand::List(_)),
+        C::Maintenance(args) => args.is_change(),
+        C::Backup(args) => args.is_change(),
+        C::Bootstrap(args) => args.is_change(),
+        C::Rejoin(args) => args.is_change(),
+        C::Repair(args) => args.is_change(),
+        C::AcceptData(args) => args.is_change(),
+        C::Status(_) | C::Diagnose(_) | C::Runbook(_) | C::Workload(_) | C::CheckData(_) | C::UpgradeCheck(_) => false,
+        C::Events(_) | C::Report(_) | C::Seqno(_) | C::State(_) | C::Healthy | C::CheckDataErrand { .. } => false,
+    };
+    is_recorded.then(own_command_line)
+}
+
+fn run_on_member(command: CtlSubcommand, config: MemberConfig, config_path: &Path) -> Result<ProgramExit> {
+    match command {
+        CtlSubcommand::Workload(args) => args.run(&config),
+        CtlSubcommand::Kill(args) => args.run(&config),
+        CtlSubcommand::Settings(args) => args.run(&config),
+        CtlSubcommand::Access(args) => args.run(&config),
+        CtlSubcommand::Dump(args) => args.run(&config),
         CtlSubcommand::Status(args) => status::run_status(&(&config).into(), &args, StatusVerbosity::Summary),
         CtlSubcommand::Diagnose(args) => status::run_status(&(&config).into(), &args, StatusVerbosity::Full),
         CtlSubcommand::Sql(args) => args.run(&config),

@@ -29,6 +29,10 @@ pub struct AcceptDataArgs {
 }
 
 impl AcceptDataArgs {
+    pub fn is_change(&self) -> bool {
+        self.confirm_data_loss.is_some()
+    }
+
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let deployment = &config.cluster.deployment;
         if let Some(Err(wrong)) = self.confirm_data_loss.as_ref().map(|name| config.cluster.check_confirmation(name)) {

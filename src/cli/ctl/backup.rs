@@ -24,6 +24,14 @@ pub struct BackupArgs {
 }
 
 impl BackupArgs {
+    pub fn is_change(&self) -> bool {
+        match &self.command {
+            BackupCommand::List { .. } | BackupCommand::Transactions(_) => false,
+            BackupCommand::Restore(args) => args.confirm_data_loss.is_some(),
+            _ => true,
+        }
+    }
+
     /// Replaces this process with `galera-backup`, and so returns only errors. The command line must start with
     /// `galera-ctl backup`.
     pub fn run(&self) -> Result<ProgramExit> {

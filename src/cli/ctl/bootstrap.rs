@@ -33,6 +33,10 @@ pub struct BootstrapArgs {
 }
 
 impl BootstrapArgs {
+    pub fn is_change(&self) -> bool {
+        !self.dry_run
+    }
+
     /// Runs the bootstrap with a member's settings, so that it works on a VM without the bootstrap job.
     pub fn run_on_member(self, member: MemberConfig) -> Result<ProgramExit> {
         let config = BootstrapConfig {

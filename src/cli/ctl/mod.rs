@@ -5,14 +5,19 @@
 //! - Investigate an incident: [`runbook`], [`report`].
 //! - Change the cluster: [`bootstrap`], [`maintenance`], [`rejoin`], [`switchover`], [`rotation`]
 //!   (`member`), [`rolling`] (`restart`, `repair`), [`accept_data`].
-//! - Run another program: [`backup`], [`sql`].
+//! - Work with the database: [`workload`], [`kill`], [`settings`], [`access`], [`sql`], [`dump`].
+//! - Run another program: [`backup`].
 
 pub mod accept_data;
+pub mod access;
 pub mod backup;
 pub mod bootstrap;
 pub mod check_data;
 pub mod check_data_errand;
+pub mod command_log;
+pub mod dump;
 pub mod journal_events;
+pub mod kill;
 pub mod local_status;
 pub mod maintenance;
 pub mod read_only;
@@ -21,11 +26,16 @@ pub mod report;
 pub mod rolling;
 pub mod rotation;
 pub mod runbook;
+mod screen;
+pub mod settings;
 pub mod sql;
+mod sql_socket;
 pub mod status;
 pub mod switchover;
+mod synced_members;
 pub mod upgrade_check;
 pub mod vm_checks;
+pub mod workload;
 
 use std::time::{Duration, SystemTime};
 

@@ -36,6 +36,9 @@ pub struct ReportArgs {
     /// Maximum amount of data to collect per member, in MiB; defaults to 64
     #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=64))]
     max_mib: Option<u64>,
+    /// Include the slow query logs and the audit logs, whose statements can contain personal data
+    #[arg(long)]
+    statement_logs: bool,
     /// The report errand's report.yml, which supplies defaults for --last and --max-mib
     #[arg(long, value_name = "FILE", hide = true)]
     errand: Option<PathBuf>,
@@ -81,7 +84,12 @@ impl ReportArgs {
         let report = IncidentReporter {
             cluster: &config.cluster,
             client: &client,
-            scope: ReportWindowAndLimit { from, to: add_clock_skew_margin(to), max_bytes: max_mib << 20 },
+            scope: ReportWindowAndLimit {
+                from,
+                to: add_clock_skew_margin(to),
+                max_bytes: max_mib << 20,
+                with_statement_logs: self.statement_logs,
+            },
             member_timeout: MEMBER_TIMEOUT,
             requested_by: format!("galera-ctl report on {}", config.instance),
             local_member: Some(LocalMember { config, observe }),

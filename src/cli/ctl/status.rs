@@ -2,7 +2,7 @@
 //! result.
 
 use std::collections::VecDeque;
-use std::io::{IsTerminal, Write, stdout};
+use std::io::{IsTerminal, stdout};
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
@@ -15,7 +15,8 @@ use host::config::{AgentClientConfig, MemberConfig};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
-use terminal::sanitize_for_terminal;
+
+use super::screen::{parse_watch_interval, print_screen, terminal_size};
 
 /// Delay before the confirming poll. With a longer `evs.suspect_timeout` than the default, that poll can precede the
 /// view change.
@@ -34,10 +35,6 @@ pub struct StatusArgs {
     /// Poll the members only once, even if the diagnosis needs a second poll for confirmation
     #[arg(long)]
     once: bool,
-}
-
-fn parse_watch_interval(text: &str) -> Result<u64, String> {
-    text.parse().ok().filter(|seconds| (1..=3600).contains(seconds)).ok_or_else(|| "expected 1 to 3600 seconds".into())
 }
 
 /// Selects between the short output of `status` and the full output of `diagnose`.
@@ -143,7 +140,6 @@ fn print_status(
         peers,
     };
     let terminal = stdout().is_terminal();
-    let rows = rustix::termios::tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_row));
     let color = if terminal { color_mode_from_env() } else { ColorMode::Plain };
     let text = if args.json {
         match args.watch {
@@ -153,52 +149,15 @@ fn print_status(
         }
         .context("could not write JSON")?
     } else if verbosity == StatusVerbosity::Summary {
-        status_screen::render_status_screen(&ClusterOverview::new(&page), (terminal && rows > 0).then_some(rows), color)
+        status_screen::render_status_screen(&ClusterOverview::new(&page), terminal_size().map(|(rows, _)| rows), color)
     } else {
         page.render(color)
     };
-    let text = sanitize_for_terminal(&text);
-    let shown = match args.watch {
-        // Redraw in place: move the cursor home, clear the rest of each line, then clear everything below.
-        Some(_) if terminal && !args.json => {
-            format!("\x1b[H{}\x1b[K\n\x1b[J", truncate_to_terminal(&text, rows).replace('\n', "\x1b[K\n"))
-        }
-        Some(_) if !args.json => format!("{text}\n\n"),
-        _ => format!("{text}\n"),
-    };
-    let mut out = stdout().lock();
-    out.write_all(shown.as_bytes()).and_then(|()| out.flush()).context("could not write to stdout")
-}
-
-/// Truncates `text` to a terminal with `rows` rows, so that the most important lines at the top do not scroll away.
-fn truncate_to_terminal(text: &str, rows: usize) -> String {
-    // Leave one row for the cursor.
-    let (available_rows, total_rows) = (rows.saturating_sub(1), text.lines().count());
-    if available_rows < 2 || total_rows <= available_rows {
-        return text.to_owned();
-    }
-    let shown: Vec<&str> = text.lines().take(available_rows - 1).collect();
-    format!("{}\n{}", shown.join("\n"), status_screen::watch_truncation_notice(total_rows + 1 - available_rows))
+    print_screen(&text, args.watch.is_some() && !args.json)
 }
 
 fn color_mode_from_env() -> ColorMode {
     let set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
     if set("NO_COLOR") || dumb { ColorMode::Plain } else { ColorMode::Ansi }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::truncate_to_terminal;
-
-    #[test]
-    fn watched_page_is_truncated_to_the_terminal() {
-        let page = (1..=30).map(|n| n.to_string()).collect::<Vec<_>>().join("\n");
-        for (rows, last) in [(24, "(8 more lines: run without --watch to see them)"), (31, "30"), (0, "30"), (2, "30")]
-        {
-            let shown = truncate_to_terminal(&page, rows);
-            assert!(shown.starts_with("1\n2") && shown.lines().last() == Some(last), "{rows}: {shown}");
-            assert!(rows < 3 || shown.lines().count() < rows, "{rows}: {shown}");
-        }
-    }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use host::sql::quote_identifier;
+use host::sql::table_argument::split_qualified_name;
 use host::sql::unsupported_tables::format_table_name;
 use serde::{Deserialize, Serialize};
 
@@ -40,19 +41,9 @@ impl FromStr for TableName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<TableName, String> {
-        let (mut parts, mut part, mut is_quoted) = (Vec::new(), String::new(), false);
-        let mut letters = text.chars().peekable();
-        while let Some(letter) = letters.next() {
-            match letter {
-                '`' if is_quoted && letters.next_if_eq(&'`').is_some() => part.push('`'),
-                '`' => is_quoted = !is_quoted,
-                '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
-                _ => part.push(letter),
-            }
-        }
-        match parts.as_slice() {
-            [database] if !is_quoted && !database.is_empty() && !part.is_empty() => {
-                Ok(TableName { database: database.clone(), table: part })
+        match split_qualified_name(text).as_deref() {
+            Some([database, table]) if !database.is_empty() => {
+                Ok(TableName { database: database.clone(), table: table.clone() })
             }
             _ => Err("expected DB.TABLE, such as shop.orders; put backticks around a name that contains a dot".into()),
         }

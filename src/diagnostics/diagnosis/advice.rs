@@ -15,6 +15,7 @@ use protocol::rules::session_defaults::BrokenDefault;
 use protocol::rules::start_decision::OperatorRequiredReason;
 use protocol::shell_commands::{
     ABANDON_DATA_COMMAND, BOOTSTRAP_COMMAND, MAINTENANCE_COMMAND, SQL_CLIENT_COMMAND, ShellCommand, errand_command,
+    kill_command,
 };
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
@@ -313,6 +314,8 @@ impl fmt::Display for AutomationBlocker {
 pub enum OperatorStep {
     /// A step that needs no details: its text, and a command for any VM.
     Standard(&'static str, Option<&'static str>),
+    /// End the session with this ID on this member, which blocks others.
+    EndSession(String, u64),
     /// Apply a remedy to the members that share it.
     FixMembers {
         names: Vec<String>,
@@ -420,7 +423,8 @@ impl OperatorStep {
                     &format!("{SQL_CLIENT_COMMAND} -e 'SET {}'", assignments.join(", ")),
                 )
             }
-            OperatorStep::RecreateObjects => anywhere(SQL_CLIENT_COMMAND),
+            OperatorStep::RecreateObjects => anywhere("galera-ctl sql"),
+            OperatorStep::EndSession(member, id) => anywhere(&kill_command(member, *id)),
             OperatorStep::Repair(direction) => direction.shell_commands(),
             OperatorStep::Standard(_, command) => command.map(anywhere).unwrap_or_default(),
             OperatorStep::StopStaleMembers(names) => chain_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
@@ -455,6 +459,9 @@ impl fmt::Display for OperatorStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             OperatorStep::Standard(text, _) => f.write_str(text),
+            OperatorStep::EndSession(_, id) => {
+                write!(f, "if the transaction of session {id} may be rolled back, end that session")
+            }
             OperatorStep::StartJobs(members) => {
                 let vm = if members.len() == 1 { "that VM" } else { "each of those VMs" };
                 write!(f, "the supervisor is not running on {}. On {vm}, run as root", format_names(members))

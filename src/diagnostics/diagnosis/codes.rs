@@ -122,6 +122,10 @@ pub enum WarningCode {
     MemberTooSlow,
     /// `mariadbd` is partly swapped out, or the kernel killed it within the last 24 hours.
     MemoryLow,
+    /// A session has held a lock for 10 seconds or more while others wait for it.
+    BlockingSession,
+    /// A server variable has different values on the members.
+    SettingsDiffer,
     /// The gcache is too small for a member to return without an SST.
     IstWindowShort,
     /// A setting puts commits or quorum at risk.

@@ -8,7 +8,7 @@ use super::member_finding::MemberFinding;
 
 const ERROR_LOG_COMMAND: &str = "tail -n 50 /var/vcap/sys/log/mariadb/mariadb.err.log";
 const SUPERVISOR_LOG_COMMAND: &str = "tail /var/vcap/sys/log/mariadb/galera-start.log";
-const PROCESSLIST_COMMAND: &str = "galera-ctl sql -e 'SHOW PROCESSLIST'";
+const PROCESSLIST_COMMAND: &str = "galera-ctl sql --local -e 'SHOW PROCESSLIST'";
 
 /// What an operator does about one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,21 +133,22 @@ impl MemberRemedy {
             }
             F::ClusterNameMismatch => check("check that its cluster_name matches the deployment's"),
             F::TlsFailure(_) => check("check its certificates, those of its peers, and the CAs that each side trusts"),
-            F::ManuallyDesynced => {
-                run("unless a backup is running, run on its VM", "galera-ctl sql -e 'SET GLOBAL wsrep_desync = OFF'")
-            }
+            F::ManuallyDesynced => run(
+                "unless a backup is running, run on its VM",
+                "galera-ctl sql --local -e 'SET GLOBAL wsrep_desync = OFF'",
+            ),
             F::RejectingQueries => run(
                 "unless the setting is still needed, run on its VM",
-                "galera-ctl sql -e 'SET GLOBAL wsrep_reject_queries = NONE'",
+                "galera-ctl sql --local -e 'SET GLOBAL wsrep_reject_queries = NONE'",
             ),
             F::SessionsCannotWrite(_) => check("undo the settings"),
             F::ReadOnly => run(
                 "unless the setting is still needed, run on its VM",
-                "galera-ctl sql -e 'SET GLOBAL read_only = OFF'",
+                "galera-ctl sql --local -e 'SET GLOBAL read_only = OFF'",
             ),
             F::WsrepDisabled => run(
                 "if clients wrote to it meanwhile, stop it and copy its data. Otherwise run on its VM",
-                "galera-ctl sql -e 'SET GLOBAL wsrep_on = ON'",
+                "galera-ctl sql --local -e 'SET GLOBAL wsrep_on = ON'",
             ),
             F::MemberOk
             | F::Leaving

@@ -53,6 +53,7 @@ mod stall_rules;
 mod tests;
 mod warning;
 mod warning_rules;
+mod workload_rules;
 
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::PeerStatus;
@@ -86,6 +87,7 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
     }
     let advice = matched.advice.unwrap_or_else(|| advice::default_advice(&matched.finding));
     let advice = advice::adjust_advice_for_invalid_responses(&snapshot, advice);
+    let advice = workload_rules::adjust_advice_for_blockers(&snapshot, code, advice);
     let advice = maintenance::adjust_advice_for_maintenance(&snapshot, code, advice, diagnose);
     let confidence = matched.confidence.unwrap_or_else(|| snapshot.confidence());
     Diagnosis {

@@ -5,18 +5,20 @@ use std::fmt;
 use protocol::backup_status::member_status::{BackupTaskFailure, BinlogArchiveState};
 use protocol::backup_status::recovery_window::RecoveryWindow;
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
-use protocol::shell_commands::{ACCEPT_DATA_COMMAND, REJOIN_COMMAND, errand_command};
+use protocol::shell_commands::{ACCEPT_DATA_COMMAND, REJOIN_COMMAND, errand_command, kill_command};
 use protocol::types::crash_stats::CrashStats;
 use protocol::types::datadir::DDL_ERROR_INFIX;
 use protocol::types::disk_usage::DiskSpace;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::unsupported_tables::TableCountWithExamples;
+use protocol::types::workload::BlockingSession;
 
 use super::codes::WarningCode;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};
 use super::member_differences::MemberDifferences;
 use super::member_finding::describe_ddl_error;
+use super::workload_rules::SettingDifference;
 use crate::backup_summary::format_age;
 
 /// A risk or secondary problem reported in addition to the cluster diagnosis.
@@ -26,6 +28,9 @@ use crate::backup_summary::format_age;
 pub enum ClusterWarning {
     /// The members' data or accounts differ. Holds a summary, and the description of the first difference, if any.
     MembersDiffer(MemberDifferences, Option<String>),
+    /// A member, and the session on it that others have long waited for.
+    BlockingSession(String, BlockingSession),
+    SettingsDiffer(Vec<SettingDifference>),
     SingleNode,
     /// The cluster has an even number of votes. Holds the total number of members and arbitrators.
     EvenSizedCluster(usize),
@@ -172,6 +177,8 @@ impl ClusterWarning {
     pub fn code(&self) -> WarningCode {
         match self {
             Self::MembersDiffer(..) => WarningCode::MembersDiffer,
+            Self::BlockingSession(..) => WarningCode::BlockingSession,
+            Self::SettingsDiffer(_) => WarningCode::SettingsDiffer,
             Self::SingleNode | Self::QuorumAtRisk | Self::ArbitratorAbsent(_) => WarningCode::QuorumAtRisk,
             Self::EvenSizedCluster(_) | Self::QuorumInOneAz { .. } => WarningCode::WeakTopology,
             Self::UnexpectedMember { .. } => WarningCode::UnexpectedMember,
@@ -228,6 +235,25 @@ impl fmt::Display for ClusterWarning {
         match self {
             ClusterWarning::MembersDiffer(differences, None) => differences.fmt(f),
             ClusterWarning::MembersDiffer(differences, Some(first)) => write!(f, "{differences}. First: {first}"),
+            ClusterWarning::BlockingSession(member, session) => write!(
+                f,
+                "session {} of user {} on {member} has blocked others for {} ({} waiting). `galera-ctl workload \
+                 {member}` shows its client, and `{}` ends it",
+                session.id,
+                terminal::escape_control_characters(&session.user),
+                format_approx_duration(session.blocking_secs),
+                session.waiter_count,
+                kill_command(member, session.id)
+            ),
+            ClusterWarning::SettingsDiffer(differences) => {
+                let describe = |difference: &SettingDifference| {
+                    let values = difference.values.iter().map(|(value, members)| {
+                        format!("{} on {}", value.as_deref().unwrap_or("the default"), format_names(members))
+                    });
+                    format!("{} is {}", difference.name, Vec::from_iter(values).join(", and "))
+                };
+                write!(f, "{}. Make them equal with `galera-ctl settings`", join_formatted(differences, describe))
+            }
             ClusterWarning::SingleNode => f.write_str("the cluster has one member and cannot tolerate any failure"),
             ClusterWarning::EvenSizedCluster(votes) => {
                 write!(f, "{votes} votes tolerate no more failures than {}, and an even split has no quorum", votes - 1)

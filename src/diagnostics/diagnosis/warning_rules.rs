@@ -17,11 +17,12 @@ use super::cluster_rules::find_config_mismatches;
 use super::cluster_snapshot::{ClusterSnapshot, datadir_full_or_write_fault, slow_disk_write_ms};
 use super::member_finding::MemberFinding;
 use super::warning::{AbsentArbitrator, ClusterWarning};
-use super::{backup_rules, data_difference_rules, maintenance, risk_rules};
+use super::{backup_rules, data_difference_rules, maintenance, risk_rules, workload_rules};
 
 pub(super) fn collect_warnings(snapshot: &ClusterSnapshot, finding: &ClusterFinding) -> Vec<ClusterWarning> {
     [
         data_difference_rules::difference_warnings(snapshot, finding.code()),
+        workload_rules::workload_warnings(snapshot),
         topology_warnings(snapshot),
         vm_warnings(snapshot),
         server_warnings(snapshot),

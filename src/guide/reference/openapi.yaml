@@ -6,7 +6,7 @@ info:
     Status, health checks and control of one member of a MariaDB Galera cluster. The agent forwards commands to the
     member's supervisor (galera-start). Every request has a timeout, so the agent answers even if mariadbd hangs.
     Every route that needs credentials returns 403 if the request has an Origin header.
-    If the agent requires client certificates, every route except /page, /guide and /metrics returns 403 to a client without one.
+    If the agent requires client certificates, every route except /page, /workload, /guide and /metrics returns 403 to a client without one.
   license: {name: Apache-2.0}
 security:
 - basic: []
@@ -85,7 +85,7 @@ paths:
             application/json:
               schema:
                 type: object
-                description: Internal. `Observation` in src/protocol/types/observation describes the fields.
+                description: Internal. `Observation` in src/protocol/types/observation describes the fields, such as the lock waits in `monitoring.workload` and the changed variables in `monitoring.settings`.
                 required: [member, supervisor, process, sql, wsrep, disk, member_state, position_status, monitoring]
         "401": &unauthorized {description: The credentials are missing or wrong, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
         "503": &unavailable {description: The agent cannot serve the request now. The body gives the reason, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
@@ -346,9 +346,12 @@ paths:
       parameters:
         - {name: revision, in: query, schema: {type: integer}, description: Wait for up to 2 s until the status has another revision}
         - {name: reaches_sql, in: query, schema: {type: boolean}, description: Whether the calling proxy can connect to the member's SQL port}
+        - {name: X-Galera-Proxy, in: header, schema: {type: string}, description: The name of a proxy that can report its clients}
       responses:
         "200":
           description: The member's status
+          headers:
+            X-Galera-Clients-Wanted: {schema: {type: string}, description: Asks that proxy to post to /v1/writer/clients}
           content:
             application/json:
               schema:
@@ -383,6 +386,25 @@ paths:
       summary: Let this member claim the vacant writer role during the next 10 s, although its data differs
       responses:
         "200": *noted
+        "401": *unauthorized
+  /v1/writer/clients:
+    post:
+      summary: Report a proxy's clients, so that the workload shows their addresses
+      security:
+      - proxy_key: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [proxy, clients]
+              properties:
+                proxy: {type: string, description: The proxy's name}
+                clients: {type: object, additionalProperties: {type: string}, description: "Each client's address and port, by the address and port that the member sees"}
+      responses:
+        "200": *noted
+        "400": *invalid
         "401": *unauthorized
   /v1/drain-clients:
     post:
@@ -485,6 +507,245 @@ paths:
         "400": *invalid
         "401": *unauthorized
         "409": *sql_failed
+  /v1/workload:
+    post:
+      summary: Get the server's lock waits, transactions, statements, connections and sizes
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [with_values, limit]
+              properties:
+                with_values: {type: boolean, description: Whether statements keep their values}
+                limit: {type: integer, description: "The most entries in each list, up to 500"}
+      responses:
+        "200":
+          description: The document that `galera-ctl workload --json` prints
+          content:
+            application/json:
+              schema:
+                type: object
+                description: Internal. `Workload` in src/workload/report.rs describes the fields.
+                required: [member, is_writer, sampled_at, blockers, transactions, statements, statement_kinds, connections, databases, tables]
+        "400": *invalid
+        "401": *unauthorized
+        "409": *sql_failed
+        "503": *unavailable
+  /v1/sessions:
+    post:
+      summary: Find or end sessions of this member's server
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [select, end]
+              properties:
+                select:
+                  type: object
+                  description: Exactly one of the properties
+                  properties:
+                    id: {type: integer}
+                    user: {type: string, description: Never selects the local administrator}
+                end: {type: boolean, description: "Whether to end the sessions, or only to list them"}
+      responses:
+        "200":
+          description: The selected sessions
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [id, user, is_administrator, state]
+                  properties:
+                    id: {type: integer}
+                    user: {type: string}
+                    is_administrator: {type: boolean}
+                    state: {type: string, enum: [running, ending, ended]}
+        "400": *invalid
+        "401": *unauthorized
+        "409": *sql_failed
+        "503": *unavailable
+  /v1/settings:
+    get:
+      summary: List the overrides of server variables
+      responses:
+        "200":
+          description: The last change of each option
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [name, value, manifest_value, token, set_by, set_at]
+                  properties:
+                    name: {type: string}
+                    value: {type: string, nullable: true, description: Null after the override was unset}
+                    manifest_value: {type: string, nullable: true, description: The manifest's value at the time of the change}
+                    token: {type: string, description: New for each change}
+                    set_by: {type: string}
+                    set_at: {type: string, format: date-time}
+        "401": *unauthorized
+        "409": *sql_failed
+        "503": *unavailable
+    post:
+      summary: Check an override on this member, and commit it for all members
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [name, value, operator]
+              properties:
+                name: {type: string}
+                value: {type: string, nullable: true, description: Null goes back to the manifest's value}
+                operator: {type: string, description: The operator's login name}
+      responses:
+        "200":
+          description: The change is committed. Each member applies it afterwards
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [name, before, value, replaced]
+        "400": *invalid
+        "401": *unauthorized
+        "409": *sql_failed
+        "422": &refused {description: The request was refused. The body gives the reason, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "503": *unavailable
+  /v1/settings/sync:
+    post:
+      summary: Apply the overrides on this member now
+      responses:
+        "200":
+          description: The error of each override that this member does not have, by name
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: {type: string}
+        "401": *unauthorized
+        "409": *sql_failed
+        "503": *unavailable
+  /v1/access:
+    get:
+      summary: List the temporary accounts
+      responses:
+        "200":
+          description: The accounts, starting with the one that expires first
+          content:
+            application/json:
+              schema:
+                type: array
+                items: &temporary_account
+                  type: object
+                  required: [name, access, expires_at, granted_by]
+                  properties:
+                    name: {type: string}
+                    access: {type: string, description: The role and its databases}
+                    expires_at: {type: string, format: date-time}
+                    granted_by: {type: string}
+        "401": *unauthorized
+        "409": *sql_failed
+        "503": *unavailable
+    post:
+      summary: Create a temporary account
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [name, role, databases, lifetime_secs, operator]
+              properties:
+                name: {type: string}
+                role: {type: string, description: A role of seeded_users}
+                databases: {type: array, items: {type: string}}
+                lifetime_secs: {type: integer}
+                operator: {type: string, description: The operator's login name}
+      responses:
+        "200":
+          description: The account, with the only copy of its password
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [account, password]
+                properties:
+                  account: *temporary_account
+                  password: {type: string}
+        "400": *invalid
+        "401": *unauthorized
+        "409": *sql_failed
+        "422": *refused
+        "503": *unavailable
+  /v1/access/revoke:
+    post:
+      summary: Drop a temporary account
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [name]
+              properties:
+                name: {type: string}
+      responses:
+        "200":
+          description: The account was dropped
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AcceptedResponse"
+        "400": *invalid
+        "401": *unauthorized
+        "409": *sql_failed
+        "422": *refused
+        "503": *unavailable
+  /v1/commands:
+    post:
+      summary: Record an operator's command in this member's journal, as the event command.run
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [operator, member, command]
+              properties:
+                operator: {type: string, description: The operator's login name}
+                member: {type: string, description: The member on whose VM the command runs}
+                command: {type: string}
+      responses:
+        "200": *noted
+        "400": *invalid
+        "401": *unauthorized
+        "503": *unavailable
+  /v1/sql:
+    get:
+      summary: Turn the connection into an administrator's SQL session on this member
+      parameters:
+      - {name: Upgrade, in: header, required: true, schema: {type: string, enum: [mariadb]}}
+      - {name: X-Galera-Operator, in: header, required: true, schema: {type: string}, description: "The operator's login name and member, separated by a space, for the audit log"}
+      - {name: writer, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: End the session when this member stops being the writer}
+      responses:
+        "101": {description: The connection now carries MariaDB's protocol}
+        "400": *invalid
+        "401": *unauthorized
+        "409": {description: "The server is not running, or the member is no longer the writer", content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
   /v1/report:
     get:
       summary: Stream this member's part of an incident report, with secrets masked
@@ -492,6 +753,7 @@ paths:
       - {name: from, in: query, description: "Start of the time window, in Unix milliseconds. Defaults to two hours before `to`", schema: {type: integer}}
       - {name: to, in: query, description: "End of the time window, in Unix milliseconds. Defaults to now", schema: {type: integer}}
       - {name: max_bytes, in: query, description: Size limit for the report. The default and maximum is 64 MiB, schema: {type: integer}}
+      - {name: statement_logs, in: query, description: "With 1, include the slow query log and the audit log", schema: {type: integer}}
       responses:
         "200":
           description: One JSON object per line. The report is complete only if the last one has the type `end`
@@ -526,6 +788,17 @@ paths:
         "401": *unauthorized
         "403": {description: The request has an Origin header, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
         "503": *unavailable
+  /workload:
+    get:
+      summary: Get the writer's workload as a page, or this member's if there is no writer
+      description: The monitoring password is not accepted.
+      parameters:
+      - {name: values, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: Show statements with their values}
+      responses:
+        "200": {description: A self-contained HTML document, content: {text/html: {schema: {type: string, pattern: "^<!DOCTYPE html>"}}}}
+        "401": *unauthorized
+        "409": *sql_failed
+        "503": *unavailable
   /guide/troubleshooting/on-call.md:
     get:
       summary: Get a page of the guide. Every page has such a path, and /guide/CODE redirects to the runbook of a diagnosis code
@@ -549,6 +822,7 @@ paths:
 components:
   securitySchemes:
     basic: {type: http, scheme: basic}
+    proxy_key: {type: apiKey, in: header, name: X-Galera-Proxy-Key}
   schemas:
     AcceptedResponse: {type: object, required: [message], properties: {message: {type: string}}}
     ErrorResponse: {type: object, required: [error], properties: {error: {type: string}}}

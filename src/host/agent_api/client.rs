@@ -13,6 +13,7 @@ use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
 use protocol::types::cluster_topology::{Arbitrator, Member};
 use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, verify_identity};
+use reqwest::header::{CONNECTION, UPGRADE};
 use reqwest::redirect::Policy;
 use reqwest::{Certificate, Identity, RequestBuilder, Response, StatusCode};
 use serde::Serialize;
@@ -25,6 +26,7 @@ use super::tls;
 use crate::config::{AgentClientConfig, AgentClientTls, MemberConfig, Secret};
 use crate::net::dns::{self, ResolveError};
 use crate::net::ports::probe_port_async;
+use crate::program::refusal::Refusal;
 
 impl AgentClient {
     /// Fetches each member's maintenance records concurrently. The results are in the order of `members`.
@@ -272,6 +274,34 @@ impl AgentClient {
         })
     }
 
+    /// Posts a JSON body to the members' agents concurrently. The results are in the order of `members`.
+    pub fn post_to_all<B: Serialize, A: Serialize + DeserializeOwned>(
+        &self,
+        members: &[&Member],
+        route: &str,
+        body: &B,
+    ) -> Result<Vec<Result<A>>> {
+        let post = async |member: &&Member| {
+            let request = |client: &reqwest::Client, url| client.post(url).json(body);
+            parse_response(self.send_with_tls_fallback(member, route, self.timeout, request).await?).await
+        };
+        block_on(join_all(members.iter().map(post)))
+    }
+
+    /// Opens a connection to the socket of a member's server. `operator` is the value of [`routes::OPERATOR_HEADER`].
+    pub async fn open_sql_tunnel(&self, member: &Member, route: &str, operator: &str) -> Result<reqwest::Upgraded> {
+        let request = |client: &reqwest::Client, url| {
+            let upgrade = client.get(url).header(CONNECTION, "upgrade").header(UPGRADE, "mariadb");
+            upgrade.header(routes::OPERATOR_HEADER, operator)
+        };
+        let response = self.send_with_tls_fallback(member, route, self.timeout, request).await?;
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            parse_response::<()>(response).await?;
+            bail!("the agent did not open the session");
+        }
+        Ok(response.upgrade().await?)
+    }
+
     /// Posts a command to a member's agent and returns the message in its response.
     pub fn send_command<B: Serialize>(&self, member: &Member, route: &str, body: &B) -> Result<String> {
         Ok(self.post::<B, AcceptedResponse>(member, route, body)?.message)
@@ -504,6 +534,7 @@ async fn parse_response<A: Serialize + DeserializeOwned>(mut response: Response)
     let message = message.unwrap_or_else(|_| String::from_utf8_lossy(&body).chars().take(200).collect());
     Err(match (status, other_release) {
         (StatusCode::UNAUTHORIZED, _) => anyhow!("the agent rejected the user name or password (401)"),
+        (StatusCode::UNPROCESSABLE_ENTITY, _) => Refusal(message).into(),
         (StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND, Some(release)) => {
             anyhow!("release {release} does not accept this request from release {RELEASE}: {message}")
         }

@@ -1,6 +1,7 @@
 //! Routes, request bodies and response bodies of the agent API, shared by the server and its clients. Both read
 //! the bodies [exactly](protocol::compatibility).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use galera::gvwstate::SavedView;
@@ -64,6 +65,35 @@ pub const WRITER_CLOSING: &str = "/v1/writer/closing";
 pub const WRITER_CONFIRMATION: &str = "/v1/writer/confirmation";
 /// Route that starts or ends draining, during which the member hands over the writer role and avoids taking it.
 pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
+
+/// Route on which a proxy reports its clients, as a [`ProxyClientsBody`]. Takes a proxy's key.
+pub const WRITER_CLIENTS: &str = "/v1/writer/clients";
+/// Request header of [`WRITER`] with the name of a proxy that can report its clients.
+pub const PROXY_NAME_HEADER: &str = "x-galera-proxy";
+/// Response header of [`WRITER`] that asks the proxy for [`WRITER_CLIENTS`].
+pub const CLIENTS_WANTED_HEADER: &str = "x-galera-clients-wanted";
+/// Route that returns the server's locks, transactions, statements, connections and sizes.
+pub const WORKLOAD: &str = "/v1/workload";
+/// Route that finds or ends sessions.
+pub const SESSIONS: &str = "/v1/sessions";
+/// Route that lists or changes the overrides of server variables.
+pub const SETTINGS: &str = "/v1/settings";
+/// Route that makes the member apply the overrides now.
+pub const SETTINGS_SYNC: &str = "/v1/settings/sync";
+/// Route that lists or creates temporary accounts.
+pub const ACCESS: &str = "/v1/access";
+/// Route that drops a temporary account.
+pub const ACCESS_REVOKE: &str = "/v1/access/revoke";
+/// Route that journals an operator's command, given as a [`CommandBody`].
+pub const COMMANDS: &str = "/v1/commands";
+/// Route that upgrades the connection to an administrator's SQL session. Takes [`OPERATOR_HEADER`].
+pub const SQL: &str = "/v1/sql";
+/// Query flag for [`SQL`]: end the session when this member stops being the writer.
+pub const QUERY_WRITER: &str = "writer";
+/// Request header of [`SQL`] with the operator's login name and the member on which the operator is logged in.
+pub const OPERATOR_HEADER: &str = "x-galera-operator";
+/// Route that serves the workload as an HTML page.
+pub const WORKLOAD_PAGE: &str = "/workload";
 
 /// Builds the [`RELAY`] query string that selects the member with BOSH instance ID `id`.
 pub fn relay_query(id: &str) -> String {
@@ -248,6 +278,29 @@ pub struct MaintenanceOverrideBody {
     pub reason: String,
     /// Seconds until the maintenance override expires. An override is valid for one start.
     pub lease_secs: u64,
+}
+
+/// A proxy's connections to one member ([`WRITER_CLIENTS`]).
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ProxyClientsBody {
+    pub proxy: String,
+    /// Each client's address and port, by the address and port that the member sees.
+    pub clients: BTreeMap<String, String>,
+}
+
+/// A command that an operator runs ([`COMMANDS`]).
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CommandBody {
+    pub operator: String,
+    /// The member on whose VM the command runs.
+    pub member: String,
+    pub command: String,
+}
+
+/// Request to drop a temporary account ([`ACCESS_REVOKE`]).
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct RevokeAccessBody {
+    pub name: String,
 }
 
 /// Response to a command that the agent accepted. The command may be complete or still in progress.

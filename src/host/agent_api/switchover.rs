@@ -179,6 +179,26 @@ pub fn is_writer(config: &MemberConfig, member: &Member) -> bool {
     config.single_writer && fetch_statuses(config, &[member]).iter().any(|status| status.phase != WriterPhase::Closed)
 }
 
+/// Returns the writer, after waiting briefly for a handover to end. If its agent does not answer, that is the member that
+/// the others name. Asks only the local agent if that is enough, so that a lost standby causes no delay.
+pub fn find_writer(config: &MemberConfig) -> Option<&Member> {
+    const HANDOVER_WAIT: Duration = Duration::from_secs(3);
+    let (started_at, members) = (Instant::now(), Vec::from_iter(&config.cluster.members));
+    let newest = |members: &[&Member]| {
+        fetch_statuses(config, members).into_iter().filter(|it| it.term.is_some()).max_by_key(|it| it.term)
+    };
+    while config.single_writer && started_at.elapsed() < HANDOVER_WAIT {
+        let status = newest(&[config.cluster.member(&config.instance)?]).or_else(|| newest(&members))?;
+        if let Some(holder) = status.holder.and_then(|name| config.cluster.member(&name))
+            && fetch_statuses(config, &[holder]).iter().all(WriterStatus::is_open)
+        {
+            return Some(holder);
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    None
+}
+
 /// Returns the statuses of the members whose agents answer.
 pub fn fetch_statuses(config: &MemberConfig, members: &[&Member]) -> Vec<WriterStatus> {
     let client = AgentClient::from_config(config).with_connection_reuse();

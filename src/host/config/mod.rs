@@ -206,6 +206,12 @@ impl<'de> Deserialize<'de> for Secret {
     }
 }
 
+impl From<String> for Secret {
+    fn from(text: String) -> Secret {
+        Secret(text)
+    }
+}
+
 impl Secret {
     pub fn reveal(&self) -> &str {
         &self.0
@@ -245,6 +251,9 @@ pub struct MariaDbConfig {
     pub binlog_expire_secs: u64,
     pub socket: PathBuf,
     pub error_log: PathBuf,
+    /// `None` if auditing is off.
+    #[serde(default)]
+    pub audit_log: Option<PathBuf>,
     pub port: u16,
     /// Settings of the administrative port (`extra_port`); `None` if the server has none.
     #[serde(default)]
@@ -418,7 +427,7 @@ pub struct SeedUser {
 }
 
 /// The set of privileges granted to a seeded user.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum SeedUserRole {
     /// All privileges on all databases, with `GRANT OPTION`.

@@ -4,6 +4,7 @@ mod crash_rollback;
 pub mod datadir;
 pub mod eviction;
 pub mod offline_position;
+pub mod option_file;
 pub mod sizing;
 pub mod sst_stream;
 pub mod start_marks;

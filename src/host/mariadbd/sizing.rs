@@ -8,7 +8,7 @@ use crate::config::MariaDbConfig;
 use crate::files::{read_if_exists, write_atomically};
 
 /// The option file next to `my.cnf`, which includes it first. Every other setting therefore overrides it.
-const OPTION_FILE: &str = "sizes.cnf";
+pub const OPTION_FILE: &str = "sizes.cnf";
 /// The proxy job admits as many clients by default.
 const MAX_DEFAULT_CONNECTIONS: u64 = 5000;
 

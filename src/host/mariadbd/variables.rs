@@ -26,16 +26,21 @@ const SIZE_NAME_PARTS: [&str; 11] = [
 ];
 
 /// A global system variable, as a running server describes it.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct ServerVariable {
     pub value_type: VariableType,
     pub value: String,
     /// Whether `SET GLOBAL` has set the value.
     pub is_set_at_runtime: bool,
+    pub default_value: String,
+    /// Whether `SET GLOBAL` can change the variable.
+    pub is_dynamic: bool,
+    /// Whether the variable describes itself as an option too.
+    pub is_option: bool,
 }
 
 /// The values that a variable takes. The message describes them to the operator.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub enum VariableType {
     Boolean,
     /// A multiple of `step`. Only a size takes a unit.
@@ -53,6 +58,7 @@ pub enum VariableType {
     AnyOf(Vec<String>),
     /// A list of `name=on` and `name=off`.
     Switches(Vec<String>),
+    #[default]
     Text,
 }
 
@@ -65,13 +71,26 @@ pub struct InvalidValue(String);
 pub fn query_variables(connection: &mut Conn) -> mysql::Result<BTreeMap<String, ServerVariable>> {
     let query = "SELECT LOWER(VARIABLE_NAME), VARIABLE_TYPE, VARIABLE_COMMENT, IFNULL(ENUM_VALUE_LIST, ''), \
         CONCAT_WS(' ', NUMERIC_MIN_VALUE, NUMERIC_MAX_VALUE, NUMERIC_BLOCK_SIZE), IFNULL(GLOBAL_VALUE, ''), \
-        GLOBAL_VALUE_ORIGIN = 'SQL' FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE <> 'SESSION ONLY'";
-    type Columns = (String, String, String, String, String, LossyUtf8Column, bool);
+        GLOBAL_VALUE_ORIGIN = 'SQL', IFNULL(DEFAULT_VALUE, ''), READ_ONLY = 'NO', COMMAND_LINE_ARGUMENT IS NOT NULL \
+        FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE <> 'SESSION ONLY'";
+    type Columns = (String, String, String, String, String, LossyUtf8Column, bool, String, bool, bool);
     let rows = connection.query_map(query, |row: Columns| {
-        let (name, sql_type, comment, choices, limits, LossyUtf8Column(value), is_set_at_runtime) = row;
+        let (
+            name,
+            sql_type,
+            comment,
+            choices,
+            limits,
+            LossyUtf8Column(value),
+            is_set_at_runtime,
+            default_value,
+            is_dynamic,
+            is_option,
+        ) = row;
         let is_size = SIZE_NAME_PARTS.iter().any(|part| name.contains(part)) || comment.contains(" bytes");
         let value_type = VariableType::from_description(&sql_type, &choices, &limits, is_size);
-        (name, ServerVariable { value_type: value_type.unwrap_or(VariableType::Text), value, is_set_at_runtime })
+        let value_type = value_type.unwrap_or(VariableType::Text);
+        (name, ServerVariable { value_type, value, is_set_at_runtime, default_value, is_dynamic, is_option })
     })?;
     Ok(rows.into_iter().collect())
 }
@@ -222,7 +241,7 @@ mod tests {
             ("sql_mode", "ansi", "REAL_AS_FLOAT,ANSI", true),
         ] {
             let variable =
-                ServerVariable { value_type: generated_type(name), value: value.into(), is_set_at_runtime: false };
+                ServerVariable { value_type: generated_type(name), value: value.into(), ..ServerVariable::default() };
             assert_eq!(variable.has_value(parsed), expected, "{name} {parsed}");
         }
     }

@@ -3,6 +3,7 @@
 
 pub mod child_command;
 pub mod operator_hooks;
+pub mod tool_process;
 
 use std::collections::BTreeMap;
 use std::fs;

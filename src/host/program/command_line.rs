@@ -14,6 +14,7 @@ use terminal::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
 
 use super::daemon::Daemon;
 use super::member_argument::resolve_member_name;
+use super::refusal::Refusal;
 use super::startup_failure_log;
 use super::unconfigured_job::UnconfiguredJob;
 use crate::config::ConfigError;
@@ -114,6 +115,10 @@ pub fn print_error_and_get_exit_code(program: &str, result: anyhow::Result<Progr
     match result {
         Ok(exit) => ExitCode::from(exit.code()),
         Err(error) => {
+            if let Some(refusal) = error.downcast_ref::<Refusal>() {
+                print_line!("{}", terminal::refusal_message(refusal));
+                return ExitCode::from(ProgramExit::Refused.code());
+            }
             let exit = if error.is::<ConfigError>() { ProgramExit::Usage } else { ProgramExit::Failed };
             print_error(program, format!("{error:#}"));
             ExitCode::from(exit.code())

@@ -42,6 +42,10 @@ pub fn write_credentials(server: &MariaDbConfig, admin_port: AdminPortConfig) ->
         "GRANT ALL PRIVILEGES ON *.* TO {user}@'localhost' \
          IDENTIFIED VIA mysql_native_password USING 'invalid' OR unix_socket WITH GRANT OPTION"
     ));
+    // The release's polling would otherwise be among the costliest statements.
+    let hide_own_statements = quote_literal(&format!(
+        "INSERT INTO performance_schema.setup_actors VALUES ('localhost', {user}, '%', 'NO', 'NO')"
+    ));
     let init_sql = format!(
         "{SESSION_SETTINGS};\n\
          SET SESSION wsrep_on = OFF, SESSION sql_log_bin = OFF;\n\
@@ -49,7 +53,8 @@ pub fn write_credentials(server: &MariaDbConfig, admin_port: AdminPortConfig) ->
          GRANT ALL PRIVILEGES ON *.* TO {account} WITH GRANT OPTION;\n\
          SET @found = (SELECT COUNT(*) FROM mysql.global_priv WHERE User = {user} AND Host = 'localhost');\n\
          EXECUTE IMMEDIATE IF(@found, 'DO 0', {restore_socket_account});\n\
-         ALTER USER {user}@'localhost' PASSWORD EXPIRE NEVER;\n",
+         ALTER USER {user}@'localhost' PASSWORD EXPIRE NEVER;\n\
+         EXECUTE IMMEDIATE IF(@@performance_schema, {hide_own_statements}, 'DO 0');\n",
         native_password_hash(&password)
     );
     // mariadb-backup needs the server's options from `my.cnf`.

@@ -5,7 +5,6 @@
 //! numbers of discarded transactions. A replica skips transactions in each case. So the counters jump to a number that
 //! is derived from the time of the last bootstrap. The jump is a replicated commit, which every member follows.
 
-use anyhow::{Context, Result};
 use galera::transaction_id::Gtid;
 use mysql::Conn;
 use mysql::prelude::Queryable;
@@ -23,7 +22,7 @@ pub fn first_sequence_at(unix_secs: u64) -> u64 {
 }
 
 /// Raises the counters of all members to the first number of the current epoch, unless that has happened.
-pub fn start_gtids_of_epoch(connection: &mut Conn, config: &MemberConfig) -> Result<()> {
+pub fn start_gtids_of_epoch(connection: &mut Conn, config: &MemberConfig) -> mysql::Result<()> {
     let state = StateStore::in_dir(&config.paths.state_dir).load_member_state();
     let started = state.epoch_history.latest().and_then(|epoch| humantime::parse_rfc3339(&epoch.created_at).ok());
     match started.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok()) {
@@ -34,7 +33,7 @@ pub fn start_gtids_of_epoch(connection: &mut Conn, config: &MemberConfig) -> Res
 
 /// Raises the counters of all members to `sequence`. Commits nothing if this server's counter is at least that high, if
 /// it runs without `wsrep_gtid_mode`, or before seeding has created the release's tables.
-pub fn raise_gtid_counter(connection: &mut Conn, sequence: u64) -> Result<()> {
+pub fn raise_gtid_counter(connection: &mut Conn, sequence: u64) -> mysql::Result<()> {
     /// Another member has raised the counter meanwhile.
     const ER_WRONG_VALUE_FOR_VAR: u16 = 1231;
     const ER_NO_SUCH_TABLE: u16 = 1146;
@@ -51,6 +50,6 @@ pub fn raise_gtid_counter(connection: &mut Conn, sequence: u64) -> Result<()> {
         Err(mysql::Error::MySqlError(error)) if matches!(error.code, ER_WRONG_VALUE_FOR_VAR | ER_NO_SUCH_TABLE) => {
             Ok(())
         }
-        other => other.context("could not raise the GTID counter"),
+        other => other,
     }
 }

@@ -7,6 +7,7 @@ pub mod heartbeat;
 mod privileges;
 pub mod seed;
 pub mod session_defaults;
+pub mod table_argument;
 pub mod unsupported_tables;
 pub mod view_guard;
 
@@ -372,6 +373,18 @@ pub fn show_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSess
         sessions.extend((id != own_id).then(|| session.with_corrected_state()));
     }
     Ok(sessions)
+}
+
+/// Sends a kill to a session. The server's refusal for one that has ended or is replicating is not an error.
+pub fn kill_session(connection: &mut Conn, id: u64) -> mysql::Result<()> {
+    const ER_NO_SUCH_THREAD: u16 = 1094;
+    const ER_KILL_DENIED_ERROR: u16 = 1095;
+    match connection.query_drop(format!("KILL CONNECTION {id}")) {
+        Err(mysql::Error::MySqlError(error)) if matches!(error.code, ER_NO_SUCH_THREAD | ER_KILL_DENIED_ERROR) => {
+            Ok(())
+        }
+        result => result,
+    }
 }
 
 fn read_column<T: FromValue>(row: &mysql::Row, name: &str) -> mysql::Result<T> {

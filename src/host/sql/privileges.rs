@@ -30,6 +30,10 @@ const DDL: [&str; 7] = ["DELETE HISTORY", "CREATE", "DROP", "ALTER", "INDEX", "R
 /// An account's privileges by scope, both spelled as in `SHOW GRANTS`.
 type Grants = BTreeMap<String, BTreeSet<String>>;
 
+pub(super) fn is_system_database(name: &str) -> bool {
+    SYSTEM_DATABASES.contains(&name) || name == "information_schema"
+}
+
 pub(super) fn read_grants(connection: &mut Conn, user: &SeedUser) -> mysql::Result<Grants> {
     let lines = connection.query_map(format!("SHOW GRANTS FOR {}", account(user)), |LossyUtf8Column(line)| line)?;
     Ok(lines.iter().filter_map(|line| parse_grant(line, user)).collect())

@@ -5,7 +5,7 @@
 //! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`server_process`],
 //!   [`disk_usage`], [`crash_stats`], [`unsupported_tables`], [`consistency`], [`capacity`], [`journal_stats`],
-//!   [`lost_data`] and [`arbitrator`].
+//!   [`lost_data`], [`workload`] and [`arbitrator`].
 
 pub mod arbitrator;
 pub mod auto_recovery_property;
@@ -27,4 +27,5 @@ pub mod position_status;
 pub mod server_process;
 pub mod stall;
 pub mod unsupported_tables;
+pub mod workload;
 pub mod writer;

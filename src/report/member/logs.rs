@@ -44,12 +44,7 @@ pub(super) fn collect_log(
                 continue;
             }
         }
-        if compressed {
-            parts.push((file, 0, remaining_bytes));
-            remaining_bytes = 0;
-            continue;
-        }
-        match find_byte_range(&file, scope) {
+        match if compressed { measure_gzipped_log(&file, scope) } else { find_byte_range(&file, scope) } {
             Ok((from, end)) if end > from => {
                 let begin = from.max(end.saturating_sub(remaining_bytes));
                 truncated |= begin > from;
@@ -66,7 +61,7 @@ pub(super) fn collect_log(
     for (file, begin, end) in parts.into_iter().rev() {
         let compressed = file.extension().is_some_and(|e| e == "gz");
         let result = if compressed {
-            emit_gzipped_log(emitter, name, &file, scope, end)
+            emit_gzipped_log(emitter, name, &file, scope, begin)
         } else {
             emit_byte_range(emitter, name, &file, begin, end, scope)
         };
@@ -191,10 +186,13 @@ fn next_timestamped_line(file: &mut File, from: u64, before: u64) -> io::Result<
 
 /// Parses the timestamp of a text log line or a JSON journal line.
 fn line_timestamp(line: &str) -> Option<Timestamp> {
-    match line.strip_prefix("{\"at\":\"") {
-        Some(rest) => Timestamp::parse(rest.split('"').next()?),
-        None => Timestamp::parse_log_prefix(line).map(|(at, _)| at),
+    if let Some(rest) = line.strip_prefix("{\"at\":\"") {
+        return Timestamp::parse(rest.split('"').next()?);
     }
+    // The slow log has the year in two digits after a label, and the audit log in four.
+    let is_audit_record = line.as_bytes().get(8) == Some(&b' ') && line.as_bytes().get(17) == Some(&b',');
+    let prefix = line.strip_prefix("# Time: ").or(line.get(2..).filter(|_| is_audit_record)).unwrap_or(line);
+    Timestamp::parse_log_prefix(prefix).map(|(at, _)| at)
 }
 
 fn emit_byte_range(
@@ -211,36 +209,37 @@ fn emit_byte_range(
     Ok(emitter.emit_lines(name, std::iter::from_fn(|| lines.next_redacted_line())))
 }
 
+/// Returns the redacted lines of a compressed log that are within the scope's time range.
+fn gzipped_lines(path: &Path, scope: &ReportWindowAndLimit) -> io::Result<impl Iterator<Item = String>> {
+    let unpacked = MultiGzDecoder::new(File::open(path)?).take(MAX_DECOMPRESSED_BYTES);
+    let mut lines = RedactingLineReader { reader: BufReader::new(unpacked), in_statement: false };
+    let (range, mut in_range) = (scope.from..=scope.to, false);
+    Ok(std::iter::from_fn(move || lines.next_redacted_line()).filter(move |line| {
+        in_range = line_timestamp(line).map_or(in_range, |at| range.contains(&at));
+        in_range
+    }))
+}
+
+/// Returns the byte range of [`gzipped_lines`], which starts at 0.
+fn measure_gzipped_log(path: &Path, scope: &ReportWindowAndLimit) -> io::Result<(u64, u64)> {
+    Ok((0, gzipped_lines(path, scope)?.map(|line| line.len() as u64 + 1).sum()))
+}
+
+/// Leaves out the lines that start before the offset `begin` of [`gzipped_lines`].
 fn emit_gzipped_log(
     emitter: &mut MaskingChunkEmitter,
     name: &str,
     path: &Path,
     scope: &ReportWindowAndLimit,
-    max_bytes: u64,
+    begin: u64,
 ) -> io::Result<Result<(), CollectionStopped>> {
-    let unpacked = MultiGzDecoder::new(File::open(path)?).take(MAX_DECOMPRESSED_BYTES);
-    let (mut lines, mut remaining_bytes, mut in_range) =
-        (RedactingLineReader { reader: BufReader::new(unpacked), in_statement: false }, max_bytes, false);
-    let result = emitter.emit_lines(
-        name,
-        std::iter::from_fn(|| {
-            loop {
-                let line = lines.next_redacted_line()?;
-                if let Some(at) = line_timestamp(&line) {
-                    in_range = at >= scope.from && at <= scope.to;
-                }
-                let size = u64::try_from(line.len()).unwrap_or(u64::MAX);
-                if in_range {
-                    remaining_bytes = remaining_bytes.checked_sub(size)?;
-                    return Some(line);
-                }
-            }
-        }),
-    );
-    if result.is_ok() && remaining_bytes < MAX_LINE_BYTES {
-        return Ok(emitter.emit_missing(name, &format!("{} was truncated", path.display())));
-    }
-    Ok(result)
+    let mut offset = 0;
+    let lines = gzipped_lines(path, scope)?.skip_while(|line| {
+        let is_skipped = offset < begin;
+        offset += line.len() as u64 + 1;
+        is_skipped
+    });
+    Ok(emitter.emit_lines(name, lines))
 }
 
 /// Reads log lines and redacts the SQL statements in them. Tolerates invalid UTF-8, and truncates overlong lines.
@@ -325,6 +324,7 @@ mod tests {
             from: Timestamp::parse(from).unwrap(),
             to: Timestamp::parse(to).unwrap(),
             max_bytes: 1 << 20,
+            with_statement_logs: false,
         };
         let mut emitter =
             MaskingChunkEmitter { masker: SecretMasker::default(), remaining_bytes: 1 << 20, sink: &mut take };
@@ -356,6 +356,9 @@ mod tests {
             text.ends_with(&log_entry(50)) && text.len() <= 91 && missing[0].contains("newest 90 bytes"),
             "{text} {missing:?}"
         );
+        let newest = (28..32).map(log_entry).collect::<String>();
+        let (text, missing) = collect_range(&path, "2020-11-21 10:00:00", "2020-11-21 10:31:30", newest.len() as u64);
+        assert_eq!((text, missing.len()), (newest, 1));
         assert_eq!(collect_range(&dir.path().join("none.log"), "2020-11-21", "2026-11-22", 9).1, ["no such file"]);
     }
 

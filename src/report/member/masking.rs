@@ -93,12 +93,20 @@ impl SecretMasker {
         }
     }
 
-    /// Joins a process's arguments into one line, masking the values of secret options and MariaDB's `-pPASSWORD`.
+    /// Joins a process's arguments into one line, masking the values of secret options, MariaDB's `-pPASSWORD`, and
+    /// what follows a client's `-e`, which is a statement.
     pub fn mask_command_line(&self, words: &[String]) -> String {
         let mut hidden = false;
         let database =
             words.first().is_some_and(|w| w.contains("mysql") || w.contains("mariadb") || w.contains("mariabackup"));
-        let masked = words.iter().map(|word| {
+        let is_client = database || words.first().is_some_and(|it| it.ends_with("galera-ctl"));
+        let starts_statement = |word: &String| {
+            let flags = word.strip_prefix('-').map(|it| it.trim_start_matches(['B', 'N', 's', 't', 'v']));
+            is_client && (word.starts_with("--execute") || flags.is_some_and(|it| it.starts_with('e')))
+        };
+        let shown = words.iter().take_while(|word| !starts_statement(word));
+        let statement = words.iter().any(starts_statement).then(|| format!("-e {MASK}"));
+        let masked = shown.map(|word| {
             let (was_hidden, name) = (hidden, word.starts_with('-') && !word.contains('=') && is_secret_name(word));
             hidden = name;
             match word.strip_prefix("-p") {
@@ -110,7 +118,7 @@ impl SecretMasker {
                 },
             }
         });
-        masked.collect::<Vec<_>>().join(" ")
+        masked.chain(statement).collect::<Vec<_>>().join(" ")
     }
 
     fn mask_known_secrets(&self, line: &str) -> String {
@@ -374,6 +382,8 @@ mod tests {
             ("mysql -psecret1 -h x", "mysql -p(masked) -h x"),
             ("tool --auth u:p -v", "tool --auth (masked) -v"),
             ("ps -please", "ps -please"),
+            ("galera-ctl sql -Ne SELECT 'private'", "galera-ctl sql -e (masked)"),
+            ("/bin/mariadb --batch --execute=SELECT 'private'", "/bin/mariadb --batch -e (masked)"),
             ("curl tcp://me:secret1@h/?auth=1", "curl tcp://me:(masked)@h/?auth=(masked)"),
             (
                 "mariadbd --defaults-file=/x --master-password=p",

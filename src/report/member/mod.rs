@@ -28,6 +28,8 @@ pub struct ReportWindowAndLimit {
     pub to: Timestamp,
     /// Size limit for each member's part of the report.
     pub max_bytes: u64,
+    /// Whether to include the slow query log and the audit log, which have statements with their values.
+    pub with_statement_logs: bool,
 }
 
 /// Hard limit on the size of one member's part of a report, regardless of the requested size.
@@ -122,6 +124,17 @@ impl MemberReportCollector<'_> {
         for (name, path) in [("galera-start.log", start_log), ("drain.log", drain_log), ("galera-agent.log", agent_log)]
         {
             logs::collect_log(emitter, name, &path, &self.scope, self.scope.max_bytes / 12)?;
+        }
+        if self.scope.with_statement_logs {
+            for name in ["slow-query.log", "server_audit.log"] {
+                logs::collect_log(
+                    emitter,
+                    name,
+                    &config.paths.log_dir.join(name),
+                    &self.scope,
+                    self.scope.max_bytes / 4,
+                )?;
+            }
         }
         vm_info::collect_vm_info(emitter, config)?;
         let own = config.mariadb.defaults_file.parent().map(Path::to_owned);

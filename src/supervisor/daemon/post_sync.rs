@@ -90,12 +90,13 @@ fn seed_until_outcome_is_clear(config: &MemberConfig) -> Result<Vec<String>, Str
     Err(last_reason)
 }
 
-/// Creates the configured databases and users, starts the epoch's GTIDs, and returns the changes.
+/// Applies the overrides of settings, creates the configured databases and users, starts the epoch's GTIDs, and returns the changes.
 fn apply_seed_file(config: &MemberConfig) -> Result<Vec<String>> {
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
         .context("could not connect to mariadbd for seeding")?;
+    settings::apply::apply_after_start(&mut connection, config).context("could not apply the overrides of settings")?;
     let changes =
         seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.instance, &config.paths.state_dir)?;
-    start_gtids_of_epoch(&mut connection, config)?;
+    start_gtids_of_epoch(&mut connection, config).context("could not raise the GTID counter")?;
     Ok(changes)
 }

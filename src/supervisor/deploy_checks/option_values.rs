@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail, ensure};
 use galera::release_series::ReleaseSeries;
 use host::config::MemberConfig;
+use host::mariadbd::option_file::{ServerOption, parse_server_options};
 use host::mariadbd::variables::{ServerVariable, query_variables};
 use host::sql::session_defaults::query_broken_defaults;
 use host::{print_line, sql};
 
 use super::option_check::read_my_cnf;
-use super::rejected_options::{ServerOption, parse_server_options};
+use super::rejected_options::property_of;
 
 /// Fails if the local server has changed a value, or if applications could not write with it. Passes if no server
 /// answers, as when it waits for other members.
@@ -46,17 +47,15 @@ pub fn ensure_options_in_effect(config: &MemberConfig) -> Result<()> {
 
 /// Returns the options from `additional_my_cnf` that a server of `series` reads.
 fn find_additional_options(my_cnf: &str, series: Option<ReleaseSeries>) -> Vec<ServerOption<'_>> {
-    let is_read = |section: &str| {
-        !section.ends_with(|c: char| c.is_ascii_digit())
-            || series.is_some_and(|it| section.ends_with(&format!("-{it}")))
-    };
-    parse_server_options(my_cnf).into_iter().filter(|option| option.is_additional && is_read(option.section)).collect()
+    parse_server_options(my_cnf)
+        .into_iter()
+        .filter(|option| option.is_additional && option.is_read_by(series))
+        .collect()
 }
 
 fn describe_change(option: &ServerOption, variables: &BTreeMap<String, ServerVariable>) -> Option<String> {
-    let name = option.name.to_ascii_lowercase().replace('-', "_");
-    let variable = variables.get(name.trim_start_matches("loose_")).filter(|variable| !variable.is_set_at_runtime)?;
-    let (property, typed) = (option.property()?, option.value);
+    let variable = variables.get(&option.variable_name()).filter(|variable| !variable.is_set_at_runtime)?;
+    let (property, typed) = (property_of(option)?, option.value);
     match variable.value_type.parse_value(typed) {
         Ok(parsed) if variable.has_value(&parsed) => None,
         Ok(_) => Some(format!(

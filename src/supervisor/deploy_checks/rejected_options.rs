@@ -3,11 +3,10 @@
 use std::fmt;
 
 use galera::server_errors::{parse_error_line, parse_rejected_option_name};
+use host::mariadbd::option_file::{ServerOption, parse_server_options};
 
 use super::removed_options::normalize_option_name;
 
-/// The `my.cnf` sections that a server reads, without the optional version suffix.
-const SERVER_SECTIONS: [&str; 6] = ["mysqld", "server", "mariadb", "mariadbd", "client-server", "galera"];
 /// The job's own options whose values only the server can check. Each is set by the property of the same name.
 const SERVER_CHECKED_PROPERTIES: [&str; 2] = ["character_set_server", "collation_server"];
 
@@ -34,40 +33,12 @@ impl fmt::Display for RejectedOption {
     }
 }
 
-/// One line of a `my.cnf` section that the server reads.
-pub(super) struct ServerOption<'a> {
-    pub section: &'a str,
-    /// Whether the option comes from `additional_my_cnf`. The job writes all its own server options in one section,
-    /// which comes before the additional ones.
-    pub is_additional: bool,
-    pub name: &'a str,
-    /// The value without its enclosing quotes. Escape sequences are kept.
-    pub value: &'a str,
-}
-
-impl ServerOption<'_> {
-    pub fn property(&self) -> Option<String> {
-        if self.is_additional {
-            return Some(format!("additional_my_cnf.{}.{}", self.section, self.name));
-        }
-        SERVER_CHECKED_PROPERTIES.contains(&self.name).then(|| self.name.to_owned())
+/// Returns the property that sets `option`, if one does so directly.
+pub(super) fn property_of(option: &ServerOption) -> Option<String> {
+    if option.is_additional {
+        return Some(format!("additional_my_cnf.{}.{}", option.section, option.name));
     }
-}
-
-pub(super) fn parse_server_options(my_cnf: &str) -> Vec<ServerOption<'_>> {
-    let (mut options, mut current_section, mut section_count) = (Vec::new(), None, 0);
-    for line in my_cnf.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        if let Some(header) = line.strip_prefix('[').map(|header| header.trim_end_matches(']')) {
-            let unversioned = header.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.' || c == '-');
-            current_section = SERVER_SECTIONS.iter().any(|it| it.eq_ignore_ascii_case(unversioned)).then_some(header);
-            section_count += usize::from(current_section.is_some());
-        } else if let Some(section) = current_section {
-            let (name, value) = line.split_once('=').map_or((line, ""), |(name, value)| (name.trim(), value.trim()));
-            let value = value.strip_circumfix('"', '"').unwrap_or(value);
-            options.push(ServerOption { section, is_additional: section_count > 1, name, value });
-        }
-    }
-    options
+    SERVER_CHECKED_PROPERTIES.contains(&option.name).then(|| option.name.to_owned())
 }
 
 /// Returns the value of `wsrep_provider_options`, as it is written between the quotes.
@@ -89,7 +60,7 @@ pub fn find_rejected_server_option(my_cnf: &str, output: &str) -> Option<Rejecte
         let option = by_name.or_else(|| options.iter().rfind(|option| Some(option.value) == quoted_value));
         Some(RejectedOption {
             name: option.map(|option| option.name).or(reported)?.to_owned(),
-            property: option.and_then(ServerOption::property),
+            property: option.and_then(property_of),
             is_unknown: message.contains("unknown variable '") || message.contains("unknown option '"),
         })
     })

@@ -99,7 +99,8 @@ impl ServerGate {
             ),
         };
         // The supervisor does this too, but perhaps only after the first clients have written.
-        start_gtids_of_epoch(&mut self.connection, config).inspect_err(|_| self.is_broken = true)?;
+        self.despite_locks(config, |gate| gate.run(|connection| start_gtids_of_epoch(connection, config)))
+            .context("could not raise the GTID counter")?;
         let write_sets = self.run(count_write_sets)?;
         self.change_record(&statement, config).context("could not claim the role")?;
         ensure!(self.connection.affected_rows() == 1, "another member claimed the role first");
@@ -107,16 +108,24 @@ impl ServerGate {
         Ok(if is_replicated { ClaimOutcome::Replicated } else { ClaimOutcome::NotReplicated })
     }
 
-    /// Runs `statement`, and ends the sessions that block it. Any account that can read the record can lock it, also on a
-    /// read-only server. Without `single_writer`, no client waits for the change, so the statement just fails.
     fn change_record(&mut self, statement: &str, config: &MemberConfig) -> Result<()> {
-        let mut result = self.try_query::<mysql::Row>(statement);
+        self.despite_locks(config, |gate| gate.try_query::<mysql::Row>(statement).map(drop))
+    }
+
+    /// Runs `change`, and ends the sessions that block it. Any account that can read the release's tables can lock them,
+    /// also on a read-only server. Without `single_writer`, no client waits for the change, so it just fails.
+    fn despite_locks(
+        &mut self,
+        config: &MemberConfig,
+        change: impl Fn(&mut ServerGate) -> mysql::Result<()> + Sync,
+    ) -> Result<()> {
+        let mut result = change(self);
         let is_blocked = result.as_ref().is_err_and(|error| server_error_code(error) == Some(ER_LOCK_WAIT_TIMEOUT));
         if is_blocked && self.single_writer {
             let mut other = ServerGate::connect(config)?.context("mariadbd accepts no connections")?;
             // While the statement waits, a client that reconnects queues behind it, and cannot lock the record again.
             result = std::thread::scope(|scope| {
-                let retry = std::thread::Builder::new().spawn_scoped(scope, || self.try_query(statement))?;
+                let retry = std::thread::Builder::new().spawn_scoped(scope, || change(self))?;
                 while !retry.is_finished() {
                     other.end_sessions_that_lock_record().context("could not end the sessions that lock the record")?;
                     std::thread::sleep(KILL_POLL_INTERVAL);
@@ -124,7 +133,7 @@ impl ServerGate {
                 retry.join().map_err(|_| anyhow!("the statement ended unexpectedly"))
             })?;
         }
-        result.map(drop).map_err(to_readable_error)
+        result.map_err(to_readable_error)
     }
 }
 

@@ -8,10 +8,8 @@ use galera::processlist::ProcesslistSession;
 use host::sql::{self, to_readable_error};
 use protocol::timers::CLOSE_TIMEOUT;
 
-use super::{ServerGate, server_error_code};
+use super::ServerGate;
 
-const ER_NO_SUCH_THREAD: u16 = 1094;
-const ER_KILL_DENIED_ERROR: u16 = 1095;
 pub(super) const KILL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// See [`SAMPLE_INTERVAL`](protocol::rules::writer::grace::SAMPLE_INTERVAL).
 const ROLLBACK_CHECK_INTERVAL: Duration = Duration::from_millis(150);
@@ -34,12 +32,12 @@ impl ServerGate {
         self.without_wsrep(|gate| gate.end_sessions(ProcesslistSession::is_application))
     }
 
-    /// Ends the application sessions that have used the writer record in their transaction, or have locked its table.
-    /// If the server does not list its locks, that can be any.
+    /// Ends the application sessions that have used the writer record or the heartbeat in their transaction, or have
+    /// locked one of those tables. If the server does not list its locks, that can be any.
     pub(super) fn end_sessions_that_lock_record(&mut self) -> Result<()> {
         let holders = self.try_query::<u64>(
             "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO \
-             WHERE TABLE_SCHEMA = 'mariadb_galera' AND TABLE_NAME = 'writer'",
+             WHERE TABLE_SCHEMA = 'mariadb_galera' AND TABLE_NAME IN ('writer', 'heartbeat')",
         );
         let may_hold_lock = |id| holders.as_ref().map_or(true, |holders| holders.contains(&id));
         self.without_wsrep(|gate| gate.end_sessions(|it, admin| it.is_application(admin) && may_hold_lock(it.id)))
@@ -79,15 +77,11 @@ impl ServerGate {
         }
     }
 
-    /// Sends a kill to each session. The server's refusal for one that has ended or is replicating is not an error.
+    /// Sends a kill to each session.
     pub(crate) fn kill_sessions(&mut self, ids: impl IntoIterator<Item = u64>) -> Result<()> {
         for id in ids {
-            match self.try_query::<mysql::Row>(&format!("KILL CONNECTION {id}")) {
-                Err(error) if matches!(server_error_code(&error), Some(ER_NO_SUCH_THREAD | ER_KILL_DENIED_ERROR)) => {}
-                result => {
-                    drop(result.map_err(to_readable_error).with_context(|| format!("could not kill session {id}"))?)
-                }
-            }
+            let result = self.run(|connection| sql::kill_session(connection, id));
+            result.map_err(to_readable_error).with_context(|| format!("could not kill session {id}"))?;
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use host::config::MemberConfig;
 use host::print_line;
 use host::program::command_line::{self, examples, print_error};
 use host::program::member_argument::resolve_member_name;
+use host::program::operator::login_name;
 use protocol::exit_codes::ProgramExit;
 use protocol::types::maintenance::MaintenanceScope;
 
@@ -109,6 +110,10 @@ struct MaintenanceStartArgs {
 }
 
 impl MaintenanceArgs {
+    pub fn is_change(&self) -> bool {
+        !matches!(self.command, None | Some(MaintenanceSubcommand::Status(_)))
+    }
+
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let controller = MaintenanceController::new(config);
         let resolve = |typed: String| resolve_member_name(&config.cluster, &typed);
@@ -117,11 +122,11 @@ impl MaintenanceArgs {
         match self.command.unwrap_or(MaintenanceSubcommand::Status(JsonArgs::default())) {
             MaintenanceSubcommand::Status(format) => Ok(controller.print_status(format.json)),
             MaintenanceSubcommand::Off(off) => {
-                controller.disable(scope(off.member), &owner_or_current_user(off.owner), off.force)
+                controller.disable(scope(off.member), &off.owner.unwrap_or_else(login_name), off.force)
             }
             MaintenanceSubcommand::Start(start) => controller.grant_start_override(
                 &start.member.map_or(config.instance.clone(), resolve),
-                &owner_or_current_user(start.owner),
+                &start.owner.unwrap_or_else(login_name),
                 &start.reason,
             ),
             MaintenanceSubcommand::On(on) => {
@@ -129,7 +134,7 @@ impl MaintenanceArgs {
                 let until = on.until.map(|at| at.0 / 1000);
                 let until_unix_secs =
                     until.unwrap_or_else(|| now.saturating_add(on.duration.unwrap_or(DEFAULT_DURATION).as_secs()));
-                let (owner, reason) = (owner_or_current_user(on.owner), on.reason);
+                let (owner, reason) = (on.owner.unwrap_or_else(login_name), on.reason);
                 controller.enable(&EnableMaintenanceRequest {
                     scope: scope(on.member),
                     owner,
@@ -141,13 +146,6 @@ impl MaintenanceArgs {
             }
         }
     }
-}
-
-/// Returns `owner` if given, or else the operator's login name (the invoking user under sudo).
-fn owner_or_current_user(owner: Option<String>) -> String {
-    let user =
-        || ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok().filter(|v| !v.is_empty()));
-    owner.or_else(user).unwrap_or_else(|| "root".into())
 }
 
 fn print_refusal(reason: &impl std::fmt::Display) -> ProgramExit {

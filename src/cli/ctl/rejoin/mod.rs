@@ -51,6 +51,10 @@ pub struct RejoinArgs {
 }
 
 impl RejoinArgs {
+    pub fn is_change(&self) -> bool {
+        self.abandon_data.is_some()
+    }
+
     /// Prints what abandoning the data would lose, and abandons it if the operator has decided to.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         self.member.ensure_is_local(&config.cluster, &config.instance)?;

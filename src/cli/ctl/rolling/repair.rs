@@ -49,6 +49,10 @@ pub struct RepairArgs {
 }
 
 impl RepairArgs {
+    pub fn is_change(&self) -> bool {
+        self.confirm_data_loss.is_some() || self.cancel
+    }
+
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let Some(source) = self.from.as_deref() else {
             print_wrapped(&request_until_done(config, &ControlRequest::CancelRepair)?);

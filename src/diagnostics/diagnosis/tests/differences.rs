@@ -1,7 +1,6 @@
 //! Tests of the diagnosis and the advice for members that differ.
 
 use galera::timestamp::Timestamp;
-use protocol::shell_commands::SQL_CLIENT_COMMAND;
 use protocol::types::consistency::{DataCheckSummary, Difference, DifferenceKind};
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
@@ -108,7 +107,7 @@ fn steps_fit_the_kind_of_difference_and_spare_the_writer() {
         (Rows, "table shop.orders", 0, vec![check, from_2, from_0], "rows differ"),
         (Rows, "table shop.myisam", 0, vec!["galera-ctl runbook UnsafeTables"], "the rows are not replicated"),
         (SuspectRows, "table shop.orders", 0, vec![check], "the rows have not been compared yet"),
-        (Definition, "view shop.totals", 0, vec![check, SQL_CLIENT_COMMAND, from_2, from_0], "a view has no rows"),
+        (Definition, "view shop.totals", 0, vec![check, "galera-ctl sql", from_2, from_0], "a view has no rows"),
         (Definition, "view shop.totals", 1, vec![check, from_2, from_0], "an omitted difference may be a table"),
     ];
     check_all_rows(rows, |(kind, object, omitted, expected, description)| {

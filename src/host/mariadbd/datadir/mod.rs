@@ -5,6 +5,7 @@ mod galera_files;
 mod quarantine;
 mod series;
 mod table_files;
+mod table_sizes;
 mod tablespaces;
 
 use std::fs;

@@ -6,6 +6,7 @@ mod record;
 pub mod refusal;
 mod retired;
 pub mod sessions;
+pub mod temporary;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,10 +24,16 @@ use crate::config::{self, SeedConfig, SeedDatabase, SeedUser};
 use crate::sql::{LossyUtf8Column, query_name_value_pairs, quote_identifier, quote_literal};
 
 /// The release's own tables that seeding creates, with their columns.
-const TABLES: [(&str, &str); 3] = [
+const TABLES: [(&str, &str); 5] = [
     ("heartbeat", "id INT PRIMARY KEY, token CHAR(36) NOT NULL"),
     ("seeded", record::COLUMNS),
     (retired::TABLE, retired::COLUMNS),
+    (temporary::TABLE, temporary::COLUMNS),
+    (
+        "settings",
+        "name VARBINARY(64) PRIMARY KEY, value BLOB, manifest_value BLOB, token CHAR(36) NOT NULL, \
+         set_by VARBINARY(255) NOT NULL, set_at BIGINT UNSIGNED NOT NULL",
+    ),
 ];
 
 /// Part of the digest. Raise it when an unchanged `seed.yml` must be applied again, as after a change of a role.

@@ -11,10 +11,7 @@ use super::account::Account;
 use super::retired::TABLE;
 use crate::files::write_atomically;
 use crate::sql::heartbeat::HEARTBEAT_DATABASE;
-use crate::sql::{LossyUtf8Column, show_sessions};
-
-const ER_NO_SUCH_THREAD: u16 = 1094;
-const ER_KILL_DENIED_ERROR: u16 = 1095;
+use crate::sql::{LossyUtf8Column, kill_session, show_sessions};
 
 /// Ends a user's sessions once for each retirement. The process list does not show a session's account, so after a
 /// change of `host` that includes the sessions which the new account has by then.
@@ -65,10 +62,8 @@ impl RetiredSessionKiller {
         }
         sessions.retain(|session| !session.is_killed());
         for session in &sessions {
-            match connection.query_drop(format!("KILL CONNECTION {}", session.id)) {
-                Err(mysql::Error::MySqlError(it)) if matches!(it.code, ER_NO_SUCH_THREAD | ER_KILL_DENIED_ERROR) => {}
-                result => result.with_context(|| format!("could not kill session {}", session.id))?,
-            }
+            kill_session(&mut connection, session.id)
+                .with_context(|| format!("could not kill session {}", session.id))?;
         }
         Ok(sessions.into_iter().map(|session| session.user).collect())
     }

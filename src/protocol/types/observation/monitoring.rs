@@ -1,5 +1,7 @@
 //! The part of an observation that another release may change without notice.
 
+use std::collections::BTreeMap;
+
 use galera::log_markers::LogMarker;
 use galera::sst_log::SstFailure;
 use serde::{Deserialize, Serialize};
@@ -13,6 +15,7 @@ use crate::types::journal_stats::JournalStats;
 use crate::types::last_known_good::LastKnownGood;
 use crate::types::lost_data::LostDataStatus;
 use crate::types::unsupported_tables::{TableCountWithExamples, UnsupportedTables};
+use crate::types::workload::WorkloadSummary;
 
 /// The facts for screens, metrics and preferences, such as which of several safe donors is best.
 ///
@@ -48,6 +51,13 @@ pub struct Monitoring {
     pub broken_defaults: Vec<BrokenDefault>,
     #[serde(deserialize_with = "or_default")]
     pub lost_data: LostDataStatus,
+    /// `None` if the server has not answered lately.
+    #[serde(deserialize_with = "or_default")]
+    pub workload: Option<WorkloadSummary>,
+    /// The variables that `additional_my_cnf`, an override or `SET GLOBAL` has changed, with their values or a digest of
+    /// them. `None` unless the server has applied the overrides.
+    #[serde(deserialize_with = "or_default")]
+    pub settings: Option<BTreeMap<String, String>>,
     /// Names of the quarantined data directories next to the current one.
     #[serde(deserialize_with = "or_default")]
     pub quarantined_dirs: Vec<String>,

@@ -3,8 +3,9 @@
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
-use host::sql::quote_identifier;
 use terminal::escape_control_characters;
+
+use super::quote_identifier;
 
 /// A table given as `TABLE` or `DATABASE.TABLE`, where each part may be in backticks.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,22 +32,34 @@ impl FromStr for TableArgument {
     type Err = String;
 
     fn from_str(text: &str) -> Result<TableArgument, String> {
-        let (mut parts, mut part, mut is_quoted) = (Vec::new(), String::new(), false);
-        let mut letters = text.trim().chars().peekable();
-        while let Some(letter) = letters.next() {
-            match letter {
-                '`' if is_quoted && letters.next_if_eq(&'`').is_some() => part.push('`'),
-                '`' => is_quoted = !is_quoted,
-                '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
-                _ => part.push(letter),
-            }
-        }
-        if is_quoted || part.is_empty() {
-            return Err(format!("--table {text:?}: expected TABLE or DATABASE.TABLE, such as shop.orders"));
-        }
-        parts.push(part);
-        Ok(TableArgument { parts })
+        let parts = split_qualified_name(text.trim());
+        let expected = || format!("--table {text:?}: expected TABLE or DATABASE.TABLE, such as shop.orders");
+        parts.map(|parts| TableArgument { parts }).ok_or_else(expected)
     }
+}
+
+/// Splits a name at the dots that are outside backticks. Returns `None` if a backtick is not closed, or the last part is
+/// empty.
+pub fn split_qualified_name(text: &str) -> Option<Vec<String>> {
+    let (mut parts, mut part, mut is_quoted) = (Vec::new(), String::new(), false);
+    let mut letters = text.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match letter {
+            '`' if is_quoted && letters.next_if_eq(&'`').is_some() => part.push('`'),
+            '`' => is_quoted = !is_quoted,
+            '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
+            _ => part.push(letter),
+        }
+    }
+    let is_complete = !is_quoted && !part.is_empty();
+    parts.push(part);
+    is_complete.then_some(parts)
+}
+
+/// Returns the name of a database that was typed with or without backticks.
+pub fn parse_database_name(typed: &str) -> String {
+    let name = typed.trim();
+    name.strip_circumfix('`', '`').map_or_else(|| name.to_owned(), |name| name.replace("``", "`"))
 }
 
 impl Display for TableArgument {

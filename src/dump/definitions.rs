@@ -11,7 +11,13 @@ use mysql::prelude::Queryable;
 use super::columns::DumpedColumn;
 use super::literal::ValueFormat;
 
-pub(super) fn create_table_sql(server: &mut Conn, table: &str, columns: &[DumpedColumn]) -> Result<Vec<u8>> {
+/// `sequences` are those in the same dump.
+pub(super) fn create_table_sql(
+    server: &mut Conn,
+    table: &str,
+    columns: &[DumpedColumn],
+    sequences: &[&str],
+) -> Result<Vec<u8>> {
     let table = quote_identifier(table);
     let mut sql = show_create(server, "TABLE", &table)?;
     for column in columns {
@@ -26,12 +32,33 @@ pub(super) fn create_table_sql(server: &mut Conn, table: &str, columns: &[Dumped
                 &[b" DEFAULT ", &*exact].concat(),
             )?;
         }
+        if let Some(printed) = default.as_ref().filter(|it| !it.starts_with('\'') && it.contains("val(`")) {
+            unqualify_sequences(server, &mut sql, quoted_name, printed, sequences)?;
+        }
         if column.format == ValueFormat::Bits && may_be_converted(column_type) {
             let exact = query_exact_labels(server, &table, column)?;
             replace_in_column(&mut sql, quoted_name, &format!(" {column_type}"), &[b" ", &*exact].concat())?;
         }
     }
     Ok(sql)
+}
+
+/// Removes the database from a default such as `nextval(shop.ids)`, so that a copy under another name uses its own sequence.
+fn unqualify_sequences(
+    server: &mut Conn,
+    sql: &mut Vec<u8>,
+    quoted_name: &str,
+    default: &str,
+    sequences: &[&str],
+) -> Result<()> {
+    let database: String = server.query_first("SELECT DATABASE()")?.context("no database is selected")?;
+    for sequence in sequences.iter().map(|name| quote_identifier(name)) {
+        let qualified = format!("val({}.{sequence}", quote_identifier(&database));
+        for _ in default.matches(&qualified) {
+            replace_in_column(sql, quoted_name, &qualified, format!("val({sequence}").as_bytes())?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the statements that create a sequence and set its next value.

@@ -5,11 +5,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
+use host::processes::tool_process::{KillOnDropChild, ensure_tool_succeeded};
 
 use super::tables::{DumpedObject, ObjectKind};
 use super::{DumpSelection, strip_definers};
-use crate::io_guards::KillOnDropChild;
-use crate::rebuild::tool_errors::ensure_tool_succeeded;
 
 /// Returns the runs of `mariadb-dump` that dump everything in `selection` except its tables and sequences.
 /// `new_command` returns the program with the options that connect it to the server.
@@ -20,7 +19,14 @@ pub fn dump_commands(
 ) -> Result<Vec<Command>> {
     let command = |options: &[&str], names: &[&str]| {
         let mut command = new_command()?;
-        command.args(["--no-data", "--skip-lock-tables", "--skip-add-drop-table", "--skip-comments"]).args(options);
+        command.args([
+            "--no-data",
+            "--no-tablespaces",
+            "--skip-lock-tables",
+            "--skip-add-drop-table",
+            "--skip-comments",
+        ]);
+        command.args(options);
         command.args(["--", &selection.database]).args(names);
         Ok(command)
     };

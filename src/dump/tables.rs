@@ -15,7 +15,7 @@ use super::columns::{DumpedColumn, ValueSource, query_columns};
 use super::definitions::{create_sequence_sql, create_table_sql};
 use super::literal::ValueFormat;
 use super::rows::write_rows;
-use crate::table_argument::{comparable_name, format_name};
+use host::sql::table_argument::{comparable_name, format_name};
 
 /// Returns each value in its column's character set, and `TIMESTAMP` values in a time zone without ambiguous hours.
 const READER_SETTINGS: &str = "SET character_set_results = binary, time_zone = '+00:00', sql_mode = '', \
@@ -96,23 +96,30 @@ pub fn write_tables(
     if objects.iter().any(has_history) {
         output.write_all(HISTORY_HEADER.as_bytes())?;
     }
+    let sequences = Vec::from_iter(objects.iter().filter(|it| it.kind == ObjectKind::Sequence).map(|it| &*it.name));
     for object in objects {
         let written = match object.kind {
             ObjectKind::View => continue,
             ObjectKind::Sequence => {
                 create_sequence_sql(server, &object.name).and_then(|sql| Ok(output.write_all(&sql)?))
             }
-            _ => write_table(server, &object.name, has_history(object), output),
+            _ => write_table(server, &object.name, &sequences, has_history(object), output),
         };
         written.with_context(|| format!("could not dump {}", format_name(&object.name)))?;
     }
     Ok(output.flush()?)
 }
 
-fn write_table(server: &mut Conn, table: &str, with_history: bool, output: &mut impl Write) -> Result<()> {
+fn write_table(
+    server: &mut Conn,
+    table: &str,
+    sequences: &[&str],
+    with_history: bool,
+    output: &mut impl Write,
+) -> Result<()> {
     let mut columns = query_columns(server, table)?;
     output.write_all(b"\n")?;
-    output.write_all(&create_table_sql(server, table, &columns)?)?;
+    output.write_all(&create_table_sql(server, table, &columns, sequences)?)?;
     // `information_schema` lists no columns for a table that it cannot open.
     ensure!(!columns.is_empty(), "the server returned no columns");
     if with_history {

@@ -40,6 +40,28 @@ RSpec.describe 'the GTIDs that a replica sees', :patched, type: :cluster, order:
     expect(lab.members.map { |member| value(member, 'SELECT COUNT(*) FROM mysql.gtid_slave_pos') }).to all(eq('0'))
   end
 
+  it 'stay equal, and are not repeated, if statements fail while a member is down' do
+    writer = current_writer
+    absent = (lab.members - [writer]).last
+    rows(writer, 'CREATE TABLE ledger.twins (id INT PRIMARY KEY, n INT); ' \
+                 'INSERT INTO ledger.twins VALUES (1, 7), (2, 7)')
+    lab.stop(absent)
+    rows(writer, 'FLUSH BINARY LOGS')
+    ['CREATE UNIQUE INDEX n ON ledger.twins (n)', 'ALTER TABLE ledger.twins DROP missing', 'DROP TABLE ledger.missing',
+     'CREATE DATABASE ledger', 'RENAME TABLE ledger.twins TO ledger.entries', 'DROP PROCEDURE ledger.missing',
+     'DROP USER nobody', 'TRUNCATE ledger.missing', 'DROP VIEW ledger.missing',
+     'DROP TABLE ledger.twins, ledger.missing'].each do |statement|
+      expect(lab.sql(writer, statement)).not_to be_ok
+      next_sequence(lab.members - [absent])
+    end
+    lab.start(absent)
+    wait_healthy
+    next_sequence
+    events = rows(writer, "SHOW BINLOG EVENTS IN '#{rows(writer, 'SHOW MASTER STATUS').dig(0, 0)}'")
+    logged = events.flatten.join(' ').scan(/GTID 0-1-(\d+)/).flatten
+    expect([logged, logged.size]).to match([logged.uniq, be > 10])
+  end
+
   it 'jump, so that a writer opens, although readers lock the heartbeat after a bootstrap' do
     before = next_sequence
     rows(current_writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")

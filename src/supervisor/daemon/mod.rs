@@ -127,6 +127,10 @@ impl SupervisorExecutor {
     ) -> Result<SupervisorExecutor> {
         let (local_member, timeouts) = (config.self_and_peers()?.0.clone(), &config.timeouts);
         let (store, journal) = (StateStore::in_dir(&config.paths.state_dir), Journal::in_dir(&config.paths.state_dir));
+        // A new member gets the others' counter with their data.
+        if store.load_member_state().epoch_history.latest().is_none() {
+            host::sql::gtid_counter::record_gtid_release(&config.paths.state_dir);
+        }
         let settings = SupervisorSettings {
             cluster: config.cluster.clone(),
             local_member: local_member.clone(),

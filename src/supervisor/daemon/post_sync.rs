@@ -9,7 +9,7 @@ use host::config::MemberConfig;
 use host::mariadbd::datadir::DataDir;
 use host::mariadbd::{self, upgrade};
 use host::sql;
-use host::sql::gtid_counter::start_gtids_of_epoch;
+use host::sql::gtid_counter::{align_gtids_after_update, start_gtids_of_epoch};
 use host::sql::seed::{self, refusal};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::AppliedBeforeViewCheckpoint;
@@ -97,6 +97,8 @@ fn apply_seed_file(config: &MemberConfig) -> Result<Vec<String>> {
     settings::apply::apply_after_start(&mut connection, config).context("could not apply the overrides of settings")?;
     let changes =
         seed::apply_seed_file(&mut connection, &config.paths.seed_file, &config.instance, &config.paths.state_dir)?;
-    start_gtids_of_epoch(&mut connection, config).context("could not raise the GTID counter")?;
+    start_gtids_of_epoch(&mut connection, config)
+        .and_then(|()| align_gtids_after_update(&mut connection, &config.paths.state_dir))
+        .context("could not raise the GTID counter")?;
     Ok(changes)
 }

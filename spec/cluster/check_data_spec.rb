@@ -121,6 +121,19 @@ RSpec.describe 'galera-ctl check-data', type: :cluster do
     lab.sql(0, 'DROP DATABASE slow')
   end
 
+  it 'finds the few of many small tables that differ' do
+    create('many', (1..150).map { |n| "CREATE TABLE t#{n} (id INT PRIMARY KEY, a INT); " }.join +
+                   (1..150).map { |n| "INSERT INTO t#{n} SELECT seq, #{n} FROM seq_1_to_#{n == 77 ? 1500 : 9};" }.join)
+    expect(check('--database', 'many')).to match([0, include('result' => 'identical')])
+    change_only(1, 'UPDATE many.t120 SET a = 0 WHERE id = 9; UPDATE many.t77 SET a = 0 WHERE id = 1400')
+    status, report = check('--database', 'many')
+    expect([status, report['tables'].filter_map { |it| it['detail'] }])
+      .to eq([4, ['1 row differs: id 9', '1 row differs: id 1400']])
+    expect(report.to_json).to include("\"checked_rows\":#{(149 * 9) + 1500}")
+  ensure
+    rows(0, 'DROP DATABASE many')
+  end
+
   it 'rejects a scope that matches nothing' do
     expect(check('--database', 'typo')).to match([2, include('no member has a table in database typo')])
     expect(check('--table', 'orders')).to match([2, include('expected DB.TABLE')])

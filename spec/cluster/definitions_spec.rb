@@ -13,6 +13,12 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
     {}
   end
 
+  def digests(instance)
+    request = ['-H', 'Content-Type: application/json', '-d', '{"unless_total":""}']
+    lab.exec(instance, 'curl', '-s', '-u', credentials(instance).join(':'), *request,
+             *agent_url(instance, '/v1/definitions', instance)).out
+  end
+
   def run_locally(instance, statements)
     rows(instance, "SET wsrep_on = OFF, sql_log_bin = OFF; USE `a-b`; #{statements.join('; ')}")
   end
@@ -75,6 +81,21 @@ RSpec.describe 'Comparison of definitions', type: :cluster do
     run_locally(2, changes.values.map(&:last))
     wait('the differences to clear', 30) { lab.members.all? { |i| differences(i).empty? } }
     expect(members_that_opened_trap_view).to eq([])
+  end
+
+  it 'finds a difference among more objects than an ordinary response holds' do
+    rows(0, 'CREATE DATABASE large; CREATE TABLE large.t (id INT PRIMARY KEY)')
+    locally = 'SET wsrep_sync_wait = 1; SELECT 1; SET wsrep_on = OFF, sql_log_bin = OFF'
+    grants = "INSERT INTO mysql.db (Host, Db, User) SELECT '%', 'large', LPAD(seq, 128, 'u') FROM large.seq_1_to_25000"
+    lab.members.each { |member| rows(member, "#{locally}; #{grants}") }
+    # This makes the agents read the grants again.
+    rows(0, 'CREATE USER rescan; DROP USER rescan')
+    wait('all agents to scan the grants') { lab.members.all? { |member| digests(member).bytesize > 5_000_000 } }
+    rows(2, "#{locally}; ALTER TABLE large.t ADD extra INT")
+    wait('the agent to find the difference') { differences(0).keys == ['table large.t'] }
+    lab.members.each { |member| rows(member, "#{locally}; DELETE FROM mysql.db WHERE Db = 'large'") }
+    rows(0, 'DROP DATABASE large; CREATE USER rescan; DROP USER rescan')
+    wait_no_differences
   end
 
   # On Debian's server, a power loss soon after CREATE DATABASE leaves the files in these states.

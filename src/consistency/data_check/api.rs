@@ -4,13 +4,12 @@
 use std::time::Duration;
 
 use galera::uuid::Uuid;
+pub use host::agent_api::routes::DATA_CHECK_READ as READ_ROUTE;
 use protocol::types::consistency::{DataCheckSummary, Difference};
 use serde::{Deserialize, Serialize};
 
 use super::TableName;
 
-/// Agent route that runs one read for a data check.
-pub const READ_ROUTE: &str = "/v1/data-check/read";
 /// Agent route that stores the results of a data check on the member.
 pub const RESULT_ROUTE: &str = "/v1/data-check/result";
 
@@ -45,6 +44,11 @@ pub enum Read {
     ListTables,
     DescribeTable {
         table: TableName,
+    },
+    /// Reads whole tables, in order. Stops after the table with which it has read `max_rows` rows, or after a second.
+    SmallTables {
+        tables: Vec<TableName>,
+        max_rows: u64,
     },
     /// Runs a query on one chunk of a table. Fails if the table no longer has the layout with this digest.
     Chunk {
@@ -98,6 +102,8 @@ pub struct ReadResponse {
     pub known_differences: Vec<Difference>,
     /// The table's layout digest and key columns; `None` if the table does not exist.
     pub description: Option<TableDescription>,
+    /// `None` for a table that is too large, or that cannot be read.
+    pub small_tables: Vec<Option<SmallTable>>,
     /// The key at which the requested chunk ends; `None` if the table ends before the boundary.
     pub boundary: Option<Key>,
     pub buckets: Vec<(u64, Checksum)>,
@@ -121,6 +127,12 @@ pub struct TableDescription {
     pub layout_digest: String,
     /// The name and type of each key column. Empty if the table has no usable key.
     pub key_columns: Vec<(String, KeyType)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmallTable {
+    pub layout_digest: String,
+    pub checksum: Checksum,
 }
 
 /// How the value of a key column is written in a [`Key`].

@@ -152,6 +152,14 @@ impl TableLayout {
         format!("SELECT {buffering}{} FROM {} USE INDEX ()", hash_expression(self.columns.iter()), self.name.to_sql())
     }
 
+    /// Returns the statement for the checksum of any `limit` rows.
+    pub fn limited_checksum_statement(&self, limit: u64) -> String {
+        let (hash, table) = (hash_expression(self.columns.iter()), self.name.to_sql());
+        format!(
+            "SELECT COUNT(*), IFNULL(SUM(hash), 0) FROM (SELECT {hash} AS hash FROM {table} USE INDEX () LIMIT {limit}) AS t"
+        )
+    }
+
     /// Builds the SQL for a query on one chunk of the table, such as its boundary or checksum. Fails if the table has
     /// no usable key, or if a key value is malformed.
     pub fn chunk_statement(&self, query: &ChunkQuery) -> Result<String> {

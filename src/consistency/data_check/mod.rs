@@ -3,7 +3,8 @@
 //! A coordinator ([`run_data_check`]) sends reads to every member's agent, and compares the responses:
 //!
 //! 1. It divides each table into chunks by a unique key, and compares the chunks' checksums (`compare`, `pacing`). A
-//!    table without a usable key is read in one pass instead (`keyless_scan`).
+//!    table without a usable key is read in one pass instead (`keyless_scan`), and many small tables
+//!    share one request (`small_tables`).
 //! 2. It narrows a mismatching chunk down to rows, and rereads those to rule out concurrent writes (`confirmation`).
 //! 3. It stores the result on every member (`apply_result`).
 //!
@@ -20,6 +21,7 @@ mod reader;
 mod report;
 mod scope;
 mod session;
+mod small_tables;
 mod table_name;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +40,7 @@ use self::report::CheckTotals;
 pub use self::report::{CheckReport, CheckResult, Checkpoint, MemberFailure, Progress, TableOutcome, TableReport};
 pub use self::scope::resolve_scope;
 use self::session::CheckSession;
+use self::small_tables::SmallTables;
 pub use self::table_name::TableName;
 
 pub const DEFAULT_ROWS_PER_SECOND: u64 = 10_000;
@@ -105,8 +108,9 @@ pub fn run_data_check(
     listed.retain(|name, _| Some(name) >= session.progress.checkpoint.table.as_ref());
     session.progress.total_tables = listed.len();
     let mut remaining_rows: u64 = listed.values().map(|table| table.estimated_rows).sum();
-    let mut tables = Vec::new();
-    for table in listed.into_values() {
+    let (listed, mut tables, mut small) = (Vec::from_iter(listed.into_values()), Vec::new(), SmallTables::default());
+    let mut remaining = listed.as_slice();
+    while let [table, later @ ..] = remaining {
         session.progress.estimated_rows = session.progress.checked_rows + remaining_rows;
         remaining_rows -= table.estimated_rows;
         let checkpoint = &mut session.progress.checkpoint;
@@ -115,7 +119,16 @@ pub fn run_data_check(
         if !is_resumed || known_tables.contains(&table.name) {
             checkpoint.identical_prefix = None;
         }
-        let report = check_table(&mut session, table);
+        let is_eligible =
+            |it: &ListedTable| COMPARED_ENGINES.contains(&&*it.engine) && !known_tables.contains(&it.name);
+        let report = match small.next_identical(&mut session, remaining, is_eligible) {
+            Some(rows) => {
+                session.progress.checked_rows += rows;
+                TableReport { name: table.name.clone(), rows, outcome: TableOutcome::Identical }
+            }
+            None => check_table(&mut session, table.clone()),
+        };
+        remaining = later;
         session.ensure_not_interrupted()?;
         let report = store_table_result(&mut session, report, &known_tables);
         session.progress.checkpoint.totals.add(&report);

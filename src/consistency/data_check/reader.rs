@@ -10,15 +10,17 @@ use host::sql::{self, LossyUtf8Column, quote_literal, to_readable_error};
 use mysql::prelude::Queryable;
 use mysql::{Conn, Row};
 
-use super::api::{Checksum, ChunkQuery, ListedTable, Read, ReadResponse};
+use super::api::{Checksum, ChunkQuery, ListedTable, Read, ReadResponse, SmallTable};
 use super::hash_sql::{ChunkIndex, TableColumn, TableLayout};
-use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, keyless_scan};
+use super::{COMPARED_ENGINES, SYSTEM_DATABASES, TableName, keyless_scan, small_tables};
 use crate::store::ConsistencyStore;
 
 /// Timeout of the SQL connection for an ordinary read. It is longer than the `max_statement_time` of a chunk.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
 /// Timeout of the SQL connection for listing the tables. It is long, because the server opens each table.
 const LIST_TIMEOUT: Duration = Duration::from_secs(100);
+/// Time after which a request for small tables starts no further table.
+const SMALL_TABLES_TIME: Duration = Duration::from_secs(1);
 /// Length of the receive queue, in write sets, above which a member counts as lagging.
 const MAX_RECEIVE_QUEUE: u64 = 100;
 /// The `SET` statement that prepares a session for data check reads.
@@ -52,6 +54,10 @@ fn run_read_with_raw_errors(server: &MariaDbConfig, store: &ConsistencyStore, re
             let description = query_layout(&mut connection, table)?.map(|layout| layout.describe());
             ReadResponse { description, ..ReadResponse::default() }
         }
+        Read::SmallTables { tables, max_rows } => ReadResponse {
+            small_tables: read_small_tables(&mut connection, tables, *max_rows)?,
+            ..ReadResponse::default()
+        },
         Read::Chunk { table, layout_digest, query } => {
             let layout = open_table(&mut connection, table, layout_digest)?;
             let started_at = Instant::now();
@@ -92,6 +98,27 @@ fn open_table(connection: &mut Conn, table: &TableName, layout_digest: &str) -> 
     start_causal_read(connection)?;
     let layout = query_layout(connection, table)?.filter(|layout| layout.describe().layout_digest == layout_digest);
     layout.context("the table was altered or dropped during the check")
+}
+
+fn read_small_tables(connection: &mut Conn, tables: &[TableName], max_rows: u64) -> Result<Vec<Option<SmallTable>>> {
+    start_causal_read(connection)?;
+    connection.query_drop("SET SESSION wsrep_sync_wait = 0, max_statement_time = 1, lock_wait_timeout = 1")?;
+    let (started_at, limit) = (Instant::now(), max_rows.min(small_tables::MAX_ROWS));
+    let (mut results, mut total_rows) = (Vec::new(), 0);
+    for table in tables {
+        // This also releases the lock on the previous table.
+        connection.query_drop("START TRANSACTION READ ONLY")?;
+        let read = query_layout(connection, table).ok().flatten().and_then(|layout| {
+            let (rows, sum) = connection.query_first(layout.limited_checksum_statement(limit + 1)).ok()??;
+            Some(SmallTable { layout_digest: layout.describe().layout_digest, checksum: Checksum { rows, sum } })
+        });
+        total_rows += read.as_ref().map_or(0, |it| it.checksum.rows);
+        results.push(read.filter(|it| it.checksum.rows <= limit));
+        if total_rows >= max_rows || started_at.elapsed() > SMALL_TABLES_TIME {
+            break;
+        }
+    }
+    Ok(results)
 }
 
 fn list_tables(connection: &mut Conn) -> mysql::Result<Vec<ListedTable>> {

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
+pub use host::agent_api::routes::DEFINITIONS as ROUTE;
 use host::config::MemberConfig;
 use host::mariadbd::datadir::DataDir;
 use host::{clock, log, sql};
@@ -30,8 +31,6 @@ use crate::data_check::TableName;
 use crate::schedule::covers_all_tables;
 use crate::store::ConsistencyStore;
 
-/// Agent route that returns digests of the member's definitions.
-pub const ROUTE: &str = "/v1/definitions";
 const INTERVAL: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// Maximum wait for a scan that another thread is running.
@@ -80,6 +79,8 @@ pub struct DefinitionMonitor {
     scanner: Mutex<Scanner>,
     last_scan: Mutex<Option<Arc<DefinitionsResponse>>>,
     last_writers: Mutex<LastWriters>,
+    /// The peers whose last request failed.
+    silent_peers: Mutex<BTreeSet<String>>,
     store: Arc<ConsistencyStore>,
     /// See [`ServerRun::cut_offs`].
     cut_offs: Arc<AtomicU64>,
@@ -94,8 +95,9 @@ impl DefinitionMonitor {
         writer: impl Fn() -> Option<String> + Send + 'static,
         cut_offs: Arc<AtomicU64>,
     ) -> Result<Arc<DefinitionMonitor>> {
-        let (scanner, last_scan, last_writers) = Default::default();
-        let monitor = Arc::new(DefinitionMonitor { config, scanner, last_scan, last_writers, store, cut_offs });
+        let (scanner, last_scan, last_writers, silent_peers) = Default::default();
+        let monitor =
+            Arc::new(DefinitionMonitor { config, scanner, last_scan, last_writers, silent_peers, store, cut_offs });
         let shared = Arc::clone(&monitor);
         std::thread::Builder::new().name("definitions".into()).spawn(move || {
             let mut last_error = None;
@@ -297,8 +299,16 @@ impl DefinitionMonitor {
             DefinitionsRequest::Reread(_) => AgentClient::from_config(&self.config),
         };
         let ask = |peer: &&Member| {
-            let response: DefinitionsResponse = client.post_with_timeout(peer, ROUTE, request, REQUEST_TIMEOUT).ok()?;
-            (response.member == peer.name).then_some(response)
+            let response: Result<DefinitionsResponse> = client.post_with_timeout(peer, ROUTE, request, REQUEST_TIMEOUT);
+            let mut silent = self.silent_peers.lock().unwrap_or_else(PoisonError::into_inner);
+            match &response {
+                Ok(_) => drop(silent.remove(&peer.name)),
+                Err(error) if silent.insert(peer.name.clone()) => {
+                    log::info("definitions.comparison_skipped", &[("reason", &format!("{error:#}"))])
+                }
+                Err(_) => {}
+            }
+            response.ok().filter(|it| it.member == peer.name)
         };
         peers.iter().filter_map(ask).collect()
     }

@@ -41,6 +41,8 @@ const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
 /// VM is detected as quickly as without reuse.
 const REUSE_TIMEOUT: Duration = Duration::from_millis(250);
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
+/// Holds about a million tables.
+const MAX_OBJECT_LIST_BYTES: usize = 256 * 1024 * 1024;
 
 /// Client for the agent API of every member in a cluster.
 #[derive(Debug, Clone)]
@@ -516,11 +518,12 @@ async fn parse_response<A: Serialize + DeserializeOwned>(mut response: Response)
     let status = response.status();
     let release = response.headers().get(routes::RELEASE_HEADER).and_then(|header| header.to_str().ok());
     let other_release = release.filter(|release| *release != RELEASE).map(str::to_owned);
-    let mut body = Vec::new();
+    let lists_objects = routes::LISTS_OF_OBJECTS.contains(&response.url().path());
+    let (mut body, limit) = (Vec::new(), if lists_objects { MAX_OBJECT_LIST_BYTES } else { MAX_RESPONSE_BYTES });
     while let Some(chunk) = response.chunk().await? {
         body.extend_from_slice(&chunk);
-        if body.len() > MAX_RESPONSE_BYTES {
-            bail!("the response is larger than {MAX_RESPONSE_BYTES} bytes");
+        if body.len() > limit {
+            bail!("the response is larger than {limit} bytes");
         }
     }
     if status.is_success() {

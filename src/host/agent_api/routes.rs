@@ -66,8 +66,17 @@ pub const WRITER_CONFIRMATION: &str = "/v1/writer/confirmation";
 /// Route that starts or ends draining, during which the member hands over the writer role and avoids taking it.
 pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
 
+/// Route that returns digests of the member's definitions.
+pub const DEFINITIONS: &str = "/v1/definitions";
+/// Route that runs one read for a data check.
+pub const DATA_CHECK_READ: &str = "/v1/data-check/read";
+/// The routes whose responses grow with the number of tables.
+pub const LISTS_OF_OBJECTS: [&str; 2] = [DEFINITIONS, DATA_CHECK_READ];
+
 /// Route on which a proxy reports its clients, as a [`ProxyClientsBody`]. Takes a proxy's key.
 pub const WRITER_CLIENTS: &str = "/v1/writer/clients";
+/// Route that lists the addresses of the application sessions that lose nothing if they end now. Takes a proxy's key.
+pub const WRITER_IDLE: &str = "/v1/writer/idle";
 /// Request header of [`WRITER`] with the name of a proxy that can report its clients.
 pub const PROXY_NAME_HEADER: &str = "x-galera-proxy";
 /// Response header of [`WRITER`] that asks the proxy for [`WRITER_CLIENTS`].

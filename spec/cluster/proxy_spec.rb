@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../ci/lab.d/connection'
 require_relative 'support/client_load'
 
 RSpec.shared_context 'with probes of the proxies' do
@@ -225,21 +226,28 @@ RSpec.describe 'the proxy', :gate, type: :cluster do
     expect_writer_to_stay(moved_to)
   end
 
-  it 'closes the health port first on drain, and serves existing clients for drain.timeout' do
+  it 'closes the health port first on drain, then each connection when it is idle, and the rest at drain.timeout' do
+    idle, finishing, stuck = Array.new(3) do
+      Lab::Connection.new(lab, lab.address('proxy/0'), user: 'client', password: 'secret', timeout: 30)
+    end
+    finishing.query('BEGIN', "INSERT INTO ledger.entries VALUES ('during a drain')")
+    stuck.query("DO GET_LOCK('stuck', 0)")
     stats = first_client.measure('proxy/0 drained and started') do
       drain = Thread.new { lab.drain('proxy/0') }
       wait('the health port to be closed') { health('proxy/0') == ' 000' }
       wait('new clients to be refused') { !new_client('proxy/0').ok? }
-      served = first_client.measure('draining') { first_client.wait_for_writes }
+      expect(idle.wait_for_disconnect(drain_seconds)).to be_truthy
+      finishing.query('COMMIT')
+      ledger << 'during a drain'
+      expect(finishing.wait_for_disconnect(drain_seconds)).to be_truthy
+      expect(stuck.query('SELECT 1')).to eq([['1']])
       expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').to_s)
         .to match(/this proxy is draining|HAProxy is not running/)
-      expect(served.errors).to eq([])
       expect(drain.value).to eq("0\n")
       lab.start('proxy/0')
     end
     RSpec.configuration.reporter.message("  #{stats}")
-    expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'refusing new clients')
-    expect(log('proxy/0', 'proxy/drain.log')).not_to include('HAProxy did not exit within the drain timeout')
+    expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'refusing new', 'remaining connections')
     expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i)
       .to be >= drain_seconds - 1
   end

@@ -94,6 +94,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route("/api/v1/status", get(cf_status::handle_status))
         // Checks the credentials itself, because it also accepts a proxy's key.
         .route(routes::WRITER, get(writer::handle_status))
+        .route(routes::WRITER_IDLE, get(writer::handle_idle))
         .route(
             routes::WRITER_CLIENTS,
             post(writer::handle_clients).layer(DefaultBodyLimit::max(MAX_CLIENT_LIST_BYTES)),

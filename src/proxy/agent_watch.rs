@@ -15,7 +15,7 @@ use host::log;
 use host::program::watchdog;
 use reqwest::header::{HeaderMap, HeaderName};
 
-use super::client_addresses::report_clients;
+use super::clients::report_clients;
 use super::config::{BackendMember, ProxyConfig};
 use super::routing::AgentReport;
 
@@ -33,7 +33,7 @@ pub fn watch_agent(
     on_report: impl Fn(AgentReport) -> bool + Send + 'static,
 ) -> Result<()> {
     let client = http_client_builder()
-        .unix_socket(config.run_dir.join(format!("agent-{}.sock", member.server_id)))
+        .unix_socket(config.relay_socket(member))
         .timeout(REQUEST_TIMEOUT)
         .default_headers(HeaderMap::from_iter([(HeaderName::from_static(PROXY_NAME_HEADER), config.instance.parse()?)]))
         .build()?;

@@ -33,6 +33,13 @@ pub struct ProxyConfig {
     pub timeouts: ProxyTimeouts,
 }
 
+impl ProxyConfig {
+    /// Returns the socket on which HAProxy relays HTTP to the member's agent.
+    pub fn relay_socket(&self, member: &BackendMember) -> PathBuf {
+        self.run_dir.join(format!("agent-{}.sock", member.server_id))
+    }
+}
+
 /// A cluster member as a server in HAProxy's backends.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]

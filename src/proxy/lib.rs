@@ -5,12 +5,12 @@
 //!
 //! - [`supervisor`]: the main loop. [`agent_watch`]: its source of news from the members.
 //! - [`routing`], [`haproxy_state`]: its pure decisions.
-//! - [`client_addresses`]: its answer when an agent asks who the clients are.
+//! - [`clients`]: its answer when an agent asks who the clients are.
 //! - [`lifecycle`]: drain, reload and startup checks, run as separate invocations.
 //! - [`haproxy`]: the HAProxy process and its admin socket.
 
 pub mod agent_watch;
-pub mod client_addresses;
+pub mod clients;
 pub mod config;
 pub mod haproxy;
 pub mod haproxy_state;

@@ -11,18 +11,16 @@ use host::mariadbd::wait_for_exit;
 use nix::sys::signal::Signal;
 
 use super::config::ProxyConfig;
-use super::haproxy;
 use super::supervisor::stop_haproxy;
+use super::{clients, haproxy};
 
 /// Body of the proxy's health page while it accepts clients of the writer port.
 const HEALTHY_BODY: &str = "ok";
-/// Extra time that HAProxy gets to exit beyond its `hard-stop-after`, which is set to `drain.timeout`.
-const HARD_STOP_MARGIN: Duration = Duration::from_secs(5);
 /// Timeout for a started or reloaded HAProxy to answer.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Drains the proxy: closes the load balancer's health port, then the client ports, and gives connected clients
-/// `drain.timeout` to finish. Never refuses, because a proxy holds no data. Returns a message for `drain.log`.
+/// Drains the proxy: closes the load balancer's health port, then the client ports, then each connection when it is idle,
+/// and the rest after `drain.timeout`. Never refuses, because a proxy holds no data. Returns a message for `drain.log`.
 pub fn drain(config: &ProxyConfig) -> Result<String> {
     let Some(master) = haproxy::find_master_process(config) else {
         return Ok("HAProxy is not running".into());
@@ -36,10 +34,19 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
         Ok(_) => std::thread::sleep(config.timeouts.drain_delay),
         Err(e) => write_drain_log(config, format!("the health port could not be closed: {e:#}")),
     }
-    write_drain_log(config, "refusing new clients; existing connections stay open");
+    write_drain_log(config, "refusing new clients; existing connections stay open until they are idle");
+    let deadline = Instant::now() + config.timeouts.drain;
+    // A soft stop would also close the admin socket and the relays. HAProxy skips a frontend that it does not have.
+    let closed =
+        haproxy::send_command(config, "disable frontend mariadb; disable frontend inactive; disable frontend readers")
+            .and_then(|_| clients::close_when_idle(config, deadline));
+    if let Err(e) = closed {
+        write_drain_log(config, format!("idle connections could not be closed: {e:#}"));
+    }
+    // The worker from before a reload may have connections too.
     master.send_signal(Signal::SIGUSR1)?;
-    if wait_for_exit(master, config.timeouts.drain + HARD_STOP_MARGIN).is_err() {
-        write_drain_log(config, "HAProxy did not exit within the drain timeout; stopping it");
+    if wait_for_exit(master, deadline.saturating_duration_since(Instant::now())).is_err() {
+        write_drain_log(config, "closing the remaining connections");
         stop_haproxy(master)?;
     }
     Ok(format!("HAProxy exited after {} s", started_at.elapsed().as_secs()))
@@ -57,7 +64,7 @@ fn block_reloads(config: &ProxyConfig) -> Result<File> {
         match try_lock_run_dir(config, File::try_lock)? {
             Some(guard) => return Ok(guard),
             None => ensure!(
-                started_at.elapsed() < STARTUP_TIMEOUT + HARD_STOP_MARGIN,
+                started_at.elapsed() < STARTUP_TIMEOUT + Duration::from_secs(5),
                 "timed out waiting for a reload or another drain to finish"
             ),
         }

@@ -3,7 +3,9 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
+use anyhow::Context;
 use axum::extract::{FromRequest, RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -13,12 +15,15 @@ use host::agent_api::routes::{self, AcceptedResponse, DrainClientsBody, WriterQu
 use host::log;
 use protocol::compatibility::{Exact, RELEASE};
 use protocol::types::writer::WriterStatus;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::http::auth::unauthorized_response;
+use crate::http::blocking::BlockingPool;
 use crate::http::connections::ConnectionAuth;
 use crate::http::responses::{JsonBody, error_response};
 use crate::state::AgentState;
+use crate::writer::server_gate::ServerGate;
 
 /// Returns the member's [`WriterStatus`]. If the caller already has it, waits for a change first.
 pub(crate) async fn handle_status(
@@ -72,6 +77,24 @@ pub(crate) async fn handle_clients(State(agent): State<Arc<AgentState>>, request
         }
         Err(rejection) => error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
     }
+}
+
+pub(crate) async fn handle_idle(
+    State(agent): State<Arc<AgentState>>,
+    Extension(connection): Extension<ConnectionAuth>,
+    headers: HeaderMap,
+) -> Response {
+    static SAMPLING: BlockingPool = BlockingPool { slots: Semaphore::const_new(1), timeout: Duration::from_secs(2) };
+    if !agent.credentials.matches_proxy_headers(&headers) {
+        return unauthorized_response();
+    }
+    connection.mark_authenticated();
+    let list = move || {
+        let sample =
+            ServerGate::connect(&agent.member_config)?.context("mariadbd is not running")?.sample_sessions()?;
+        Ok(Vec::from_iter(sample.idle_applications().iter().map(|session| session.host.clone())))
+    };
+    SAMPLING.run_to_json(list).await
 }
 
 fn revision(status: &WriterStatus) -> u64 {

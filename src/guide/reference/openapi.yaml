@@ -406,6 +406,16 @@ paths:
         "200": *noted
         "400": *invalid
         "401": *unauthorized
+  /v1/writer/idle:
+    get:
+      summary: List the application sessions that are outside a transaction, so that a draining proxy can close them
+      security:
+      - proxy_key: []
+      responses:
+        "200": {description: The address and port of each, content: {application/json: {schema: {type: array, items: {type: string}}}}}
+        "401": *unauthorized
+        "409": {description: The server could not be asked, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "503": {description: The request timed out, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
   /v1/drain-clients:
     post:
       summary: Start or stop draining this member's clients

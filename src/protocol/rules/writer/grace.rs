@@ -101,14 +101,18 @@ impl SessionSample {
         self.live_applications().any(|session| session.command == "Sleep" || session.seconds == 0)
     }
 
-    /// Returns some sessions that lose nothing if they end now. A transaction cannot be seen before it has used a table.
-    fn idle_sessions(&self) -> Vec<u64> {
+    /// Returns the sessions that lose nothing if they end now. A transaction cannot be seen before it has used a table.
+    pub fn idle_applications(&self) -> Vec<&ProcesslistSession> {
         let Some(locks) = &self.locks else { return Vec::new() };
         // The list of transactions can be one interval old, so it only adds the snapshots that outlast their locks.
         let in_snapshot = self.transactions.iter().filter(|t| t.is_old).map(|t| t.session_id);
         let busy: BTreeSet<u64> = locks.iter().map(|lock| lock.session_id).chain(in_snapshot).collect();
-        let mut idle: Vec<_> =
-            self.live_applications().filter(|s| s.command == "Sleep" && !busy.contains(&s.id)).collect();
+        self.live_applications().filter(|s| s.command == "Sleep" && !busy.contains(&s.id)).collect()
+    }
+
+    /// Returns the idle sessions to kill after this sample.
+    fn idle_sessions(&self) -> Vec<u64> {
+        let mut idle = self.idle_applications();
         // A session that was used recently is the most likely to be in use at the closing.
         idle.sort_by_key(|session| session.seconds);
         idle.iter().take(MAX_IDLE_KILLS_PER_SAMPLE).map(|session| session.id).collect()

@@ -17,6 +17,14 @@ optional primary keys:
     CREATE PROCEDURE once() BEGIN EXECUTE IMMEDIATE 'DROP PROCEDURE once'; DO 1; END
     CALL once()
     CALL once() --> 1305
+  a failed DROP TABLE that names a temporary table: |
+    CREATE TEMPORARY TABLE scratch (id INT)
+    DROP TABLE missing, scratch --> 1051
+    CREATE TABLE t (id INT PRIMARY KEY)
+  a view on a function whose definer has lost its privileges during the session: |
+    CREATE FUNCTION f() RETURNS INT DETERMINISTIC RETURN 1
+    admin> REVOKE ALL PRIVILEGES, GRANT OPTION FROM app
+    CREATE SQL SECURITY INVOKER VIEW v AS SELECT f() AS n
   a view with the name of its table: |
     CREATE TABLE t (id INT PRIMARY KEY)
     CREATE VIEW IF NOT EXISTS t AS SELECT id FROM t

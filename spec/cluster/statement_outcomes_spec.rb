@@ -33,6 +33,13 @@ RSpec.describe 'the outcome of a statement', :gate, :patched do
   context 'with optional primary keys' do
     with_servers
     it_plays scripts.fetch('optional primary keys')
+
+    it 'leaves a table in InnoDB if a session that enforces another engine optimizes it' do
+      ['CREATE TABLE t (id INT PRIMARY KEY)', "admin> SET sql_mode = '', enforce_storage_engine = MEMORY"]
+        .each { |line| play(line) }
+      @player.play_step(Statements::Step.new('admin', 'OPTIMIZE TABLE t'))
+      expect(@servers.members.map { |it| it.query('SHOW CREATE TABLE test.t').join }).to all(include('ENGINE=InnoDB'))
+    end
   end
 
   context 'with the default guard settings' do

@@ -41,10 +41,12 @@ module Replay
     def read_definitions
       databases = Dir.glob('*/', base: @server.data_dir).map(&:chop) - SYSTEM_DATABASES
       paths = databases.flat_map { |name| Dir.glob("#{name}/{*.frm,*.TRG,db.opt}", base: @server.data_dir) }
-      @files = paths.grep_v(/#/).to_h do |path|
-        key = [path, File.stat(File.join(@server.data_dir, path)).then { |stat| [stat.ino, stat.ctime, stat.size] }]
-        [key, @files[key] || read_file(path)]
+      keys = paths.grep_v(/#/).map do |path|
+        [path, File.stat(File.join(@server.data_dir, path)).then { |stat| [stat.ino, stat.ctime, stat.size] }]
       end
+      # DDL on a parent changes its children's foreign keys, but not their files.
+      @files.delete_if { |_, (_, text)| text.include?('FOREIGN KEY') } if keys != @files.keys
+      @files = keys.to_h { |key| [key, @files[key] || read_file(key.first)] }
       objects = read_objects.to_h { |name, *rest| [name, rest.join("\n")] }
       @definitions = @files.values.to_h.merge(objects)
     end

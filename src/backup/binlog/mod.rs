@@ -4,7 +4,7 @@
 //! - A member logs replicated transactions with the GTID and row event timestamps of the originating member. The
 //!   timestamps of the surrounding events differ between members.
 //! - The XID of a commit is its Galera seqno.
-//! - A DDL statement has no XID, and consumes a GTID even if it fails or has no effect. It is then not logged.
+//! - A DDL statement has no XID, and can consume a GTID even if it fails or has no effect. It is then not logged.
 //! - GTIDs are not unique: the counters of members can drift apart, and any client can set `wsrep_gtid_seq_no`.
 
 pub mod archived_transaction;
@@ -32,6 +32,7 @@ const XID_EVENT: u8 = 16;
 pub const TABLE_MAP_EVENT: u8 = 19;
 const INCIDENT_EVENT: u8 = 26;
 const XA_PREPARE_EVENT: u8 = 38;
+const ANNOTATE_ROWS_EVENT: u8 = 160;
 const GTID_EVENT: u8 = 162;
 const START_ENCRYPTION_EVENT: u8 = 164;
 const QUERY_COMPRESSED_EVENT: u8 = 165;
@@ -103,6 +104,19 @@ impl BinlogEventHeader {
             body_bytes,
         })
     }
+}
+
+/// Returns the length of the event that starts `bytes`, if it is a commit or part of an ordinary change of rows. Rows that
+/// were changed without checks of keys are not ordinary, because InnoDB then treats the whole transaction differently.
+pub fn ordinary_row_event_bytes(bytes: &[u8]) -> Option<u64> {
+    const FLAGS_OFFSET: usize = EVENT_HEADER_BYTES + 6;
+    const WITHOUT_KEY_CHECKS: u8 = 0b110;
+    let header = BinlogEventHeader::parse(bytes)?;
+    let is_ordinary = match header.event_type {
+        23..=25 => bytes.get(FLAGS_OFFSET)? & WITHOUT_KEY_CHECKS == 0,
+        other => [ANNOTATE_ROWS_EVENT, TABLE_MAP_EVENT, XID_EVENT].contains(&other),
+    };
+    is_ordinary.then_some(EVENT_HEADER_BYTES as u64 + header.body_bytes)
 }
 
 fn read_array<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {

@@ -64,6 +64,11 @@ impl<R: Read> BinlogReader<R> {
         Ok(complete.then_some(event))
     }
 
+    /// Returns the start of the next event without consuming it. That can be less than its header, at any event.
+    pub fn peek(&mut self) -> io::Result<&[u8]> {
+        self.reader.fill_buf()
+    }
+
     /// Reads and classifies the start of the next event. The caller must read the rest of the event.
     fn read_event_prefix(&mut self) -> Result<Option<(BinlogEventHeader, BinlogEventRole)>> {
         let offset = self.offset;

@@ -80,7 +80,8 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
     let _meter =
         ProgressMeter::with_estimate("Applying binlogs", WorkUnit::Items("transactions"), &applied, plan.applied);
     let dir = data.path.join(RELAY_DIR);
-    let mut relay_logs = RelayLogWriter::new(binlog.read_from_start()?, binlog.span.after, plan)?;
+    let new_writer = || RelayLogWriter::new(binlog.read_from_start()?, binlog.span.after, plan);
+    let (mut relay_logs, mut is_merging) = (new_writer()?, true);
     // One server applies all batches, so that its buffer pool stays warm.
     let mut running = None;
     while relay_logs.transactions_written() < plan.applied {
@@ -97,11 +98,15 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
         let counter = Arc::clone(&applied);
         let error = server.with_connection(move |server| apply_relay_log(server, &counter))?;
         let applied = applied.load(Ordering::Relaxed);
-        if let Some(error) = error {
-            bail!(identify_failure(context, point, binlog, applied, error)?);
-        }
         let written = relay_logs.transactions_written();
-        ensure!(applied == written, "the temporary server applied {applied} of {written} transactions");
+        match error {
+            None => ensure!(applied == written, "the temporary server applied {applied} of {written} transactions"),
+            // A merged transaction is rolled back as a whole. Its parts show which of them has failed.
+            Some(error) if is_merging && !SERVER_ERRORS.contains(&error) => {
+                (relay_logs, is_merging) = (new_writer()?.unmerged_after(applied), false);
+            }
+            Some(error) => bail!(identify_failure(context, point, binlog, applied, error)?),
+        }
         context
             .with_tool_file_access(|| Ok(fs::remove_dir_all(&dir)?))
             .with_context(|| format!("could not remove {}", dir.display()))?;
@@ -147,7 +152,7 @@ fn apply_relay_log(server: &mut Conn, applied: &AtomicU64) -> Result<Option<u16>
     let log = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", quote_literal(RELAY_LOG_FILE), BINLOG_MAGIC.len());
     server.query_drop(format!("CHANGE MASTER TO MASTER_HOST = 'nobody.invalid', MASTER_USE_GTID = no, {log}"))?;
     server.query_drop("START SLAVE SQL_THREAD")?;
-    loop {
+    let error = loop {
         let status: Row = server.query_first("SHOW SLAVE STATUS")?.context("SHOW SLAVE STATUS returned no row")?;
         let field = |name: &str| status.get_opt::<String, _>(name).and_then(Result::ok).unwrap_or_default();
         // Read after the status, so that the count is final if the SQL thread has stopped.
@@ -156,17 +161,20 @@ fn apply_relay_log(server: &mut Conn, applied: &AtomicU64) -> Result<Option<u16>
         }
         if field("Slave_SQL_Running") != "Yes" {
             // Only the number is used, because the message may contain client data.
-            return Ok(Some(field("Last_SQL_Errno").parse().context("the server reported no error number")?));
+            match field("Last_SQL_Errno").parse().context("the server reported no error number")? {
+                error if SERVER_ERRORS.contains(&error) => return Ok(Some(error)),
+                error => break Some(error),
+            }
         }
         if field("Slave_SQL_Running_State").contains("has read all relay log") {
-            break;
+            break None;
         }
         std::thread::sleep(POLL_INTERVAL);
-    }
+    };
     server.query_drop("STOP SLAVE")?;
     server.query_drop("RESET SLAVE ALL")?;
     server.query_drop(format!("SET GLOBAL gtid_slave_pos = {}", quote_literal(&original_slave_pos)))?;
-    Ok(None)
+    Ok(error)
 }
 
 /// Finds the transaction that failed with MariaDB's `error` after the first `applied` transactions of the plan. Fails

@@ -44,8 +44,12 @@ impl AlteredTables {
                 }
             }
         }
-        self.altered_at.retain(|table, at| digests.contains_key(table) && now.millis_since(*at) < EXPIRY_MS);
+        self.altered_at.retain(|table, _| digests.contains_key(table));
         self.digests = Some(digests);
+    }
+
+    pub(crate) fn forget_expired(&mut self, now: Timestamp) {
+        self.altered_at.retain(|_, at| now.millis_since(*at) < EXPIRY_MS);
     }
 
     pub(crate) fn due(&self, now: Timestamp) -> Vec<TableName> {

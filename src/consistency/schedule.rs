@@ -167,11 +167,15 @@ pub fn spawn_scheduler(
         let mut pending = altered.pending();
         let mut scheduler = Scheduler { member, schedule, rows_per_second, store, state, altered };
         scheduler.advance_covered_until(persisted.unwrap_or_else(clock::now));
+        let mut seen_total = String::new();
         loop {
             std::thread::sleep(TICK_INTERVAL);
-            if let Some(digests) = scheduler.schedule.as_ref().and_then(|_| definitions.table_digests()) {
+            if let Some(digests) =
+                scheduler.schedule.as_ref().and_then(|_| definitions.new_table_digests(&mut seen_total))
+            {
                 scheduler.altered.on_scan(digests, clock::now());
             }
+            scheduler.altered.forget_expired(clock::now());
             if scheduler.altered.pending() != pending {
                 pending = scheduler.altered.pending();
                 scheduler.persist(&ALTERED_FILE, &pending);

@@ -16,7 +16,10 @@ use protocol::types::disk_usage::{DiskUsage, OldestTransaction};
 
 /// The directory that `backup-local.yml` sets, relative to the persistent disk.
 const BACKUP_DIR: &str = "backups";
-const SCAN_INTERVAL: Duration = Duration::from_secs(10);
+const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
+/// Keeps the cost the same for any number of files, up to the maximum interval.
+const INTERVAL_TO_DURATION_RATIO: u32 = 500;
+const MAX_SCAN_INTERVAL: Duration = Duration::from_mins(2);
 
 /// Measures [`DiskUsage`] in the background, because there may be many files and the disk may hang.
 #[derive(Debug, Default)]
@@ -24,7 +27,9 @@ pub struct DiskUsageMonitor {
     latest: Option<DiskUsage>,
     /// When the last scan started, and the free bytes at that time.
     last_start: Option<(Instant, u64)>,
-    scan_thread: Option<JoinHandle<DiskUsage>>,
+    /// The time that the last scan needed for the files.
+    last_duration: Duration,
+    scan_thread: Option<JoinHandle<(DiskUsage, Duration)>>,
 }
 
 impl DiskUsageMonitor {
@@ -32,18 +37,21 @@ impl DiskUsageMonitor {
     /// regular scans, so one is also due when the free space has changed by a tenth.
     pub fn poll(&mut self, config: &MemberConfig, free_bytes: u64) -> Option<DiskUsage> {
         if let Some(scan) = self.scan_thread.take_if(|scan| scan.is_finished()) {
-            self.latest = scan.join().ok();
+            let (usage, duration) = scan.join().ok().unzip();
+            (self.latest, self.last_duration) = (usage, duration.unwrap_or_default());
         }
+        let interval = (self.last_duration * INTERVAL_TO_DURATION_RATIO).clamp(MIN_SCAN_INTERVAL, MAX_SCAN_INTERVAL);
         let is_outdated =
-            |(at, free): (Instant, u64)| at.elapsed() >= SCAN_INTERVAL || free.abs_diff(free_bytes) > free / 10;
+            |(at, free): (Instant, u64)| at.elapsed() >= interval || free.abs_diff(free_bytes) > free / 10;
         if self.scan_thread.is_none() && self.last_start.is_none_or(is_outdated) {
             let data_dir = config.mariadb.data_dir.clone();
             let backup_dir = config.paths.persistent_disk.as_ref().map(|disk| disk.join(BACKUP_DIR));
             let reserve = config.paths.state_dir.join(RESERVE_FILE);
             let (socket, user) = (config.mariadb.socket.clone(), config.mariadb.admin_user.clone());
-            let scan = move || DiskUsage {
-                oldest_transaction: query_oldest_transaction(&socket, &user),
-                ..measure_disk_usage(&data_dir, backup_dir.as_deref(), &reserve)
+            let scan = move || {
+                let (oldest_transaction, started_at) = (query_oldest_transaction(&socket, &user), Instant::now());
+                let usage = measure_disk_usage(&data_dir, backup_dir.as_deref(), &reserve);
+                (DiskUsage { oldest_transaction, ..usage }, started_at.elapsed())
             };
             self.scan_thread = std::thread::Builder::new().name("disk-usage".into()).spawn(scan).ok();
             self.last_start = Some((Instant::now(), free_bytes));

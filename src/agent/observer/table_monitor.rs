@@ -15,7 +15,7 @@ use protocol::types::unsupported_tables::UnsupportedTables;
 const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
 /// Ratio of the schema scan interval to the shorter of the last two scan durations. A single slow scan may only have
 /// hit a stall.
-const INTERVAL_TO_DURATION_RATIO: u32 = 50;
+const INTERVAL_TO_DURATION_RATIO: u32 = 200;
 const MAX_SCAN_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The result of a scan, and the fingerprint of the `.frm` files at that time.

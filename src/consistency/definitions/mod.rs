@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use self::reference::{LastWriters, RecentWriters, ServerRun};
 use self::rules::{Objects, ObjectsByMember};
-use self::scan::Scanner;
+use self::scan::{Scan, Scanner};
 use crate::altered_tables::TableDigests;
 use crate::data_check::TableName;
 use crate::schedule::covers_all_tables;
@@ -61,7 +61,7 @@ pub struct DefinitionsResponse {
     /// For an agent that has just started, and so remembers no writers.
     last_writers: LastWriters,
     total: String,
-    objects: Option<Objects>,
+    objects: Option<Arc<Objects>>,
 }
 
 /// The scans of the local member, as far as they have been followed without a gap.
@@ -138,17 +138,22 @@ impl DefinitionMonitor {
                 let mut connection = self.connect()?;
                 connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
                 connection.query_drop("SELECT 1")?;
-                let mut scan = self.scan(&mut connection, &names)?;
-                scan.objects.iter_mut().for_each(|objects| objects.retain(|name, _| names.contains(name.as_str())));
+                let mut scan = self.scan(&mut connection, Some(&names))?;
+                if let Some(objects) = &mut scan.objects {
+                    Arc::make_mut(objects).retain(|name, _| names.contains(name.as_str()));
+                }
                 Ok(scan)
             }
         }
     }
 
-    /// Returns the digest of each table in the last scan; `None` unless that scan succeeded.
-    pub(crate) fn table_digests(&self) -> Option<TableDigests> {
-        let scan = self.last_scan.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
-        let objects = scan.objects.iter().flatten();
+    /// Returns the digest of each table in the last scan, and stores that scan's total in `seen_total`. Returns `None` if
+    /// the scan failed, or already had that total.
+    pub(crate) fn new_table_digests(&self, seen_total: &mut String) -> Option<TableDigests> {
+        let scan = self.last_scan.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let scan = scan.filter(|it| it.total != *seen_total)?;
+        seen_total.clone_from(&scan.total);
+        let objects = scan.objects.as_deref().into_iter().flatten();
         Some(
             objects
                 .filter_map(|(name, version)| Some((TableName::from_object(name)?, version.digest.clone())))
@@ -164,7 +169,8 @@ impl DefinitionMonitor {
         sql::connect(&self.config.mariadb.socket, &self.config.mariadb.admin_user).map_err(sql::to_readable_error)
     }
 
-    fn scan(&self, connection: &mut Conn, uncached: &BTreeSet<&str>) -> Result<DefinitionsResponse> {
+    /// Without `uncached`, the objects can be those of an earlier scan.
+    fn scan(&self, connection: &mut Conn, uncached: Option<&BTreeSet<&str>>) -> Result<DefinitionsResponse> {
         let started_at = Instant::now();
         let mut scanner = loop {
             if let Ok(scanner) = self.scanner.try_lock() {
@@ -178,9 +184,10 @@ impl DefinitionMonitor {
         if let Some(identity) = DataDir::new(&self.config.mariadb.data_dir).identity(&self.config.paths.state_dir) {
             self.store.update(|record| record.record_own_data(&self.config.instance, identity))?;
         }
-        let objects = scanner.scan(connection, &self.config.mariadb, uncached)?;
-        let digests: Vec<_> = objects.iter().map(|(name, version)| (name, &version.digest)).collect();
-        let total = scan::digest(&serde_json::to_vec(&digests)?);
+        let Scan { objects, total } = match uncached {
+            Some(names) => scanner.scan(connection, &self.config.mariadb, names)?.0,
+            None => scanner.scan_unless_quiet(connection, &self.config.mariadb, comparison_context.clone())?,
+        };
         Ok(DefinitionsResponse {
             member: self.config.instance.clone(),
             comparison_context,
@@ -206,11 +213,11 @@ impl DefinitionMonitor {
         connection.query_drop("SET SESSION wsrep_sync_wait = 0, lock_wait_timeout = 1")?;
         let is_missing = scan::is_admin_account_missing(&mut connection, &self.config.mariadb.admin_user)?;
         self.store.update(|record| record.admin_account_missing = is_missing)?;
-        let scan = self.scan(&mut connection, &BTreeSet::new())?;
         let known = self.store.record().differences;
+        let scan = self.scan(&mut connection, (!known.is_empty()).then_some(&BTreeSet::new()))?;
         // A scan can miss both names of a table that is being renamed.
         if scan.objects.as_ref().is_some_and(|objects| rules::lacks_differing_table(&known, objects)) {
-            return self.scan(&mut connection, &BTreeSet::new());
+            return self.scan(&mut connection, Some(&BTreeSet::new()));
         }
         Ok(scan)
     }
@@ -222,7 +229,7 @@ impl DefinitionMonitor {
         *self.last_scan.lock().unwrap_or_else(PoisonError::into_inner) = own.as_ref().ok().cloned();
         let own = own?;
         if let Some((previous_at, previous)) = history.last.as_ref().filter(|(_, scan)| scan.data_id == own.data_id)
-            && let Some((before, after)) = previous.objects.as_ref().zip(own.objects.as_ref())
+            && let Some((before, after)) = previous.objects.as_deref().zip(own.objects.as_deref())
         {
             let (before, after) = ((*previous_at, before), (scanned_at, after));
             self.store.update(|record| rules::follow_differing_rows(&mut record.differences, before, after))?;
@@ -261,7 +268,7 @@ impl DefinitionMonitor {
         peers.retain(|peer| servers.contains_key(&peer.name));
         let cached = responses.into_iter().chain([(*own).clone()]);
         let cached = cached.map(|it| (it.member, it.objects.or_else(|| own.objects.clone()).unwrap_or_default()));
-        let cached: ObjectsByMember = cached.collect();
+        let cached: ObjectsByMember = cached.map(|(member, objects)| (member, Arc::unwrap_or_clone(objects))).collect();
         let complete_check = store.record().last_data_check.filter(covers_all_tables);
         let checked_from = complete_check.map(|it| Timestamp(it.finished_at.0.saturating_sub(it.duration_secs * 1000)));
         if let Some(checked_from) = checked_from.filter(|at| *at > history.started_at) {
@@ -279,7 +286,10 @@ impl DefinitionMonitor {
             responses.push(self.answer(&request)?);
             responses.retain(|response| response.comparison_context == own.comparison_context);
             ensure!(responses.len() == peers.len() + 1, "a member is busy, or the membership has changed");
-            Ok(responses.into_iter().map(|it| (it.member, it.objects.unwrap_or_default())).collect())
+            Ok(responses
+                .into_iter()
+                .map(|it| (it.member, Arc::unwrap_or_clone(it.objects.unwrap_or_default())))
+                .collect())
         };
         let rounds = [reread()?, reread()?, reread()?];
         let writers = RecentWriters::new(writer(), &self.last_writers(), &servers);

@@ -6,6 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
@@ -55,27 +56,70 @@ const GRANTEE: &str = "CONCAT('grants of ', QUOTE(User), IF(Host = '', '', CONCA
 /// Counts the statements that change accounts, routines and events. Those have no file to take a stamp from.
 const DDL_COUNT_QUERY: &str = "SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS \
     WHERE VARIABLE_NAME RLIKE '^COM_(GRANT|REVOKE|DROP_DB|(CREATE|ALTER|DROP|RENAME)_(USER|ROLE|PROC|FUNC|EVENT|PACK))'";
+const ANY_DDL_COUNT_QUERY: &str = "SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS \
+    WHERE VARIABLE_NAME RLIKE '^COM_(ALTER|CREATE|DROP|RENAME|TRUNCATE|GRANT|REVOKE|OPTIMIZE)(?!_TEMPORARY)'";
+/// Scans without DDL thus take half a percent of the time. They find what was changed in other ways.
+const QUIET_TIME_PER_SCAN_TIME: u32 = 200;
 
 /// Reads the local member's definitions, and caches the object that each definition file held when it was last read.
 #[derive(Debug, Default)]
 pub(super) struct Scanner {
     files: HashMap<PathBuf, (String, ObjectVersion)>,
+    /// The last scan, if it found no changed file.
+    quiet: Option<QuietScan>,
+}
+
+#[derive(Debug)]
+struct QuietScan {
+    /// The caller's context, and the number of DDL statements so far.
+    key: (String, Option<u64>),
+    valid_until: Instant,
+    result: Scan,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Scan {
+    pub objects: Arc<Objects>,
+    /// The digest of all objects.
+    pub total: String,
 }
 
 impl Scanner {
-    /// Returns all objects of the local member. The objects in `uncached` are read even if their files are unchanged.
+    /// Like [`Self::scan`], but repeats the last result while no DDL has started and `context` is the same. It does that
+    /// for a multiple of the scan's duration, so that more tables cost an idle member no more.
+    pub(super) fn scan_unless_quiet(
+        &mut self,
+        sql: &mut Conn,
+        server: &MariaDbConfig,
+        context: String,
+    ) -> Result<Scan> {
+        let key = (context, sql.query_first(ANY_DDL_COUNT_QUERY)?.flatten());
+        if let Some(quiet) = self.quiet.as_ref().filter(|it| it.key == key && Instant::now() < it.valid_until) {
+            return Ok(quiet.result.clone());
+        }
+        let started_at = Instant::now();
+        let (result, changed_files) = self.scan(sql, server, &BTreeSet::new())?;
+        let valid_until = Instant::now() + started_at.elapsed() * QUIET_TIME_PER_SCAN_TIME;
+        self.quiet = (changed_files == 0).then(|| QuietScan { key, valid_until, result: result.clone() });
+        Ok(result)
+    }
+
+    /// Returns all objects of the local member, and the number of files that were read. The objects in `uncached` are read
+    /// even if their files are unchanged.
     pub(super) fn scan(
         &mut self,
         sql: &mut Conn,
         server: &MariaDbConfig,
         uncached: &BTreeSet<&str>,
-    ) -> Result<Objects> {
+    ) -> Result<(Scan, usize)> {
+        self.quiet = None;
         sql.query_drop("SET time_zone = '+00:00', lock_wait_timeout = 0, wsrep_sync_wait = 0")?;
         let files = list_definition_files(&server.data_dir)?;
         self.files.retain(|path, (object, version)| {
             files.get(path) == Some(&version.stamp) && version.digest.is_some() && !uncached.contains(object.as_str())
         });
         let changed: Vec<_> = files.into_iter().filter(|(path, _)| !self.files.contains_key(path)).collect();
+        let changed_files = changed.len();
         for (count, (path, stamp)) in changed.into_iter().enumerate() {
             let started_at = Instant::now();
             if let Some((object, version)) = read_definition(sql, &path, stamp)? {
@@ -87,7 +131,9 @@ impl Scanner {
         }
         let mut objects = read_system_tables(sql, &server.admin_user)?;
         objects.extend(self.files.values().cloned());
-        Ok(objects)
+        let digests: Vec<_> = objects.iter().map(|(name, version)| (name, &version.digest)).collect();
+        let total = digest(&serde_json::to_vec(&digests)?);
+        Ok((Scan { objects: Arc::new(objects), total }, changed_files))
     }
 }
 
@@ -100,7 +146,7 @@ pub(super) fn is_admin_account_missing(sql: &mut Conn, admin_user: &str) -> Resu
     Ok(query_system_table(sql, &query)?.is_empty() || query_system_table(sql, built_in)?.is_empty())
 }
 
-pub(super) fn digest(content: &[u8]) -> String {
+fn digest(content: &[u8]) -> String {
     base16ct::lower::encode_string(Sha256::digest(content).split_at(8).0)
 }
 

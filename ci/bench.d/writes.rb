@@ -1,22 +1,31 @@
 # frozen_string_literal: true
 
+require 'etc'
 require_relative 'sysbench'
 
 module Bench
   # Compares the commits per second of the default manifest with those of one server without Galera, on disks that take
   # milliseconds to flush. Also measures how fast a joiner applies an IST.
   class Writes
-    SESSIONS = [1, 16, 64].freeze
     # The single server runs on this VM, which is otherwise idle.
     SINGLE_VM, SINGLE_PORT = 'proxy/1', 3307
     BACKLOG = 4000
+    CLUSTER_CELL = '%.0f (%.2f; %.2f, %.2f ms; %.0f %% idle)'
+    DEFAULT_APPLIERS = YAML.load_file("#{Lab::RELEASE}/jobs/mariadb/spec")['properties']['applier_threads']['default']
+    # The sysbench script and the sessions of each load.
+    LOADS = { 'update-1' => ['oltp_update_non_index', 1], 'update-16' => ['oltp_update_non_index', 16],
+              'update-64' => ['oltp_update_non_index', 64], 'read-write-16' => ['oltp_read_write', 16],
+              'large-rows-16' => [File.join(__dir__, 'large_rows.lua'), 16] }.freeze
+    LARGE_ROWS = 'CREATE TABLE ledger.large (id INT PRIMARY KEY, content BLOB) ' \
+                 "SELECT seq AS id, '' AS content FROM ledger.seq_1_to_1000"
     PROPERTIES = { 'mariadb.max_connections' => 200, 'mariadb.gcache_size' => '128M',
                    'mariadb.innodb_buffer_pool_size' => '128M', 'mariadb.innodb_log_file_size' => '128M' }.freeze
 
     def initialize(lab, runs: 3, seconds: 3, **options)
       @lab, @runs, @seconds = lab, runs, seconds
-      @flush_ms = options.fetch(:'flush-ms', [2, 5]).map { |text| Integer(text) }
-      @appliers = options.fetch(:appliers, [1, 16]).map { |text| Integer(text) }
+      @flush_ms = options.fetch(:'flush-ms', [5, 10]).map { |text| Integer(text) }
+      @appliers = options.fetch(:appliers, [DEFAULT_APPLIERS]).map { |text| Integer(text) }
+      @loads = options.fetch(:loads, LOADS.keys).map { |name| [name, LOADS.fetch(name)] }
       return if options[:appliers] || Lab::Packages.compiled.include?('galera-4')
 
       abort 'ci/bench: run `ci/setup servers` first, which compiles the Galera that parallel appliers need'
@@ -30,6 +39,7 @@ module Bench
           start_single_server
           @sysbench = Sysbench.new(cluster, workload: 'oltp_update_non_index')
           @sysbench.prepare.prepare(SINGLE_VM, port: SINGLE_PORT)
+          [writer, SINGLE_VM].each { |instance| @cluster.sql(LARGE_ROWS, on: instance) }
           compare_commits
           compare_catch_up
         end
@@ -92,34 +102,43 @@ module Bench
     def standbys = @cluster.members - [writer]
 
     def compare_commits
-      puts "Commits per second: medians of #{@runs} runs of #{@seconds} s, the ratio to one server, and idle CPU time"
+      puts "Commits per second: medians of #{@runs} runs of #{@seconds} s, with their ratio to one server"
+      puts 'and the CPU milliseconds per commit of the writer and of a standby'
       results = Hash.new { |all, key| all[key] = [] }
       @runs.times do
         [nil, *@appliers].shuffle.each do |appliers|
           flush_in(0)
           use_appliers(appliers) if appliers
-          @flush_ms.product(SESSIONS).each { |load| results[[*load, appliers]] << measure_commits(*load, appliers) }
+          @flush_ms.product(@loads).each { |load| results[[*load, appliers]] << measure_commits(*load, appliers) }
         end
       end
-      rows = @flush_ms.product(SESSIONS).map do |load|
+      rows = @flush_ms.product(@loads).map do |load|
         single, *clusters = [nil, *@appliers].map { |it| results[[*load, it]].transpose.map { Samples.new(_1).median } }
-        ["#{load.first} ms", load.last, single.first.round,
-         *clusters.map { |rate, idle| format('%.0f (%.2f, %.0f %%)', rate, rate / single.first, idle) }]
+        ["#{load.first} ms", load.last.first, format('%.0f (%.2f ms)', *single),
+         *clusters.map { |rate, *cpu| format(CLUSTER_CELL, rate, rate / single.first, *cpu) }]
       end
-      Bench.print_table(['Flush', 'Sessions', 'One server', *applier_headers], rows)
+      Bench.print_table(['Flush', 'Load', 'One server', *applier_headers], rows)
     end
 
     def applier_headers = @appliers.map { |count| "applier_threads #{count}" }
 
-    # Returns the rate, and the percentage of the machine's CPU time that was idle. All VMs share those cores.
-    def measure_commits(flush_ms, sessions, appliers)
+    def server_cpu_ms(instance)
+      stat = shell(instance, 'cat /proc/$(pgrep -xo mariadbd)/stat')
+      stat.split(') ').last.split.values_at(11, 12).sum(&:to_f) * 1000 / Etc.sysconf(Etc::SC_CLK_TCK)
+    end
+
+    # Returns the rate, each server's CPU time per commit, and the percentage of the machine's CPU time that was idle.
+    # All VMs share those cores.
+    def measure_commits(flush_ms, (_, (workload, sessions)), appliers)
       flush_in(flush_ms)
       instance, port = appliers ? [Cluster::PROXY, 3306] : [SINGLE_VM, SINGLE_PORT]
       ticks = -> { File.foreach('/proc/stat').first.split[1, 8].map(&:to_f) }
+      cpu = (appliers ? [writer, standbys.first] : [SINGLE_VM]).to_h { |server| [server, server_cpu_ms(server)] }
       before = ticks.call
-      rate = @sysbench.measure_throughput(instance, @seconds, port: port, threads: sessions)
+      rate = @sysbench.measure_throughput(instance, @seconds, port: port, threads: sessions, workload: workload)
       used = ticks.call.zip(before).map { |after, earlier| after - earlier }
-      [rate, 100 * used[3, 2].sum / used.sum]
+      per_commit = cpu.map { |server, earlier| (server_cpu_ms(server) - earlier) / (rate * @seconds) }
+      [rate, *per_commit, *(100 * used[3, 2].sum / used.sum if appliers)]
     end
 
     def compare_catch_up

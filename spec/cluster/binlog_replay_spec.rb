@@ -64,6 +64,27 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
     expect(backup(1, 'restore', '--to-end').text).to match(/takes about .*, including .* for the binlogs/)
   end
 
+  it 'merges small transactions, with their cascades and history, and still ends at an exact one' do
+    rows(0, 'CREATE DATABASE small; USE small; ' \
+            'CREATE TABLE parent (id INT PRIMARY KEY, name VARCHAR(20) UNIQUE, FULLTEXT (name)); ' \
+            'CREATE TABLE child (id INT PRIMARY KEY REFERENCES parent (id) ON DELETE CASCADE); ' \
+            'CREATE TABLE price (id INT PRIMARY KEY, n INT) WITH SYSTEM VERSIONING; INSERT INTO price VALUES (1, 0)')
+    start_from_new_backup
+    changes = lambda do |range|
+      statements = range.map do |n|
+        "INSERT INTO parent VALUES (#{n}, 'name#{n % 3}'); INSERT INTO child VALUES (#{n}); " \
+          "UPDATE price SET n = #{n}; DELETE FROM parent WHERE id = #{n - 2};"
+      end
+      rows(0, "USE small; #{statements.join}")
+    end
+    changes.call(1..130)
+    expected, last = ctl(0, 'dump', '--database', 'small').out, gtid
+    changes.call(131..140)
+    archive_everything
+    restored = expect_success(backup(1, 'dump', '--database', 'small', '--to-transaction', wait_archived(last))).out
+    expect(restored.scan(/^\(.*/)).to eq(expected.scan(/^\(.*/)).and have_attributes(size: 135)
+  end
+
   it "restores with the cluster's settings, and continues GTIDs above the restored ones on all members" do
     rows(0,
          'CREATE DATABASE search; CREATE TABLE search.t (id INT PRIMARY KEY, body TEXT, FULLTEXT (body)); ' \

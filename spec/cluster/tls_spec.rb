@@ -39,6 +39,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
 
   it 'starts with encrypted replication and mariabackup SST' do
     expect(log(1, 'mariadb/mariadb.err.log')).to include('mariabackup SST completed on joiner')
+    expect(log(0, 'mariadb/mariadb.err.log').include?('Sleeping before data transfer')).to be(!Lab::Packages.patched?)
     expect(value(0, 'SELECT @@wsrep_provider_options')).to include('socket.ssl = YES')
   end
 

@@ -44,6 +44,10 @@ optional primary keys:
     CREATE TABLE u LIKE s --> refused a table like the temporary table 'test.s'
     CREATE TEMPORARY TABLE draft LIKE t
     CREATE TABLE u LIKE draft --> refused a table like the temporary table 'test.draft'
+  a temporary sequence that hides another: |
+    CREATE TEMPORARY SEQUENCE s
+    CREATE SEQUENCE s NOCACHE
+    ALTER SEQUENCE s MINVALUE 0 --> refused 'test.s' is a temporary table
   a GTID that is set before DDL: |
     CREATE TABLE t (id INT PRIMARY KEY)
     admin> SET wsrep_gtid_seq_no = 16000000

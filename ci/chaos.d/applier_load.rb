@@ -29,7 +29,7 @@ module Chaos
       'CREATE TABLE hashed (id INT PRIMARY KEY, k INT, name TEXT UNIQUE, v INT, KEY (k))',
       'CREATE TABLE keyless (k INT, v INT, KEY (k))',
       'CREATE TABLE unique_only (k INT NOT NULL UNIQUE, v INT)',
-      'CREATE SEQUENCE numbers NOCACHE',
+      'CREATE SEQUENCE applier_numbers NOCACHE',
       'CREATE TABLE numbered (id BIGINT PRIMARY KEY, v INT)'
     ].freeze
     # Each child table with its parent.
@@ -95,7 +95,7 @@ module Chaos
     end
 
     def sequence
-      ['INSERT INTO numbered (id, v) VALUES (NEXTVAL(numbers), 0)', 'DELETE FROM numbered ORDER BY id LIMIT 1',
+      ['INSERT INTO numbered (id, v) VALUES (NEXTVAL(applier_numbers), 0)', 'DELETE FROM numbered ORDER BY id LIMIT 1',
        'UPDATE numbered SET v = v + 1 ORDER BY id DESC LIMIT 1']
     end
 

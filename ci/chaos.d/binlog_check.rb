@@ -51,7 +51,7 @@ module Chaos
       output_of(member, decoded).split(GTID).drop(1).each_slice(2).map do |number, events|
         rows = events.lines.grep(/\A### /).slice_before(TABLE).map(&:join)
         # A sequence only advances, so an applier that another has overtaken logs nothing for it.
-        [Integer(number), rows.grep_v(/`numbers`$/).join]
+        [Integer(number), rows.grep_v(/`applier_numbers`$/).join]
       end
     end
   end

@@ -84,5 +84,27 @@ RSpec.describe 'the outcome of a statement', :gate, :patched do
     ensure
       client&.close
     end
+
+    # The IST reaches to the latest change of the view, so the joiner gets these statements twice.
+    it 'does not stop a joiner if it failed while the joiner waited for a donor' do
+      ['CREATE TABLE t (id INT PRIMARY KEY, v INT)', 'INSERT INTO t VALUES (1, 0), (2, 0)'].each { |line| play(line) }
+      writer, joiner = @servers.members
+      joiner.stop('TERM')
+      writer.query('SET GLOBAL wsrep_desync = ON')
+      joiner.start
+      Lab.wait('the request for an IST', 30) { writer.error_log.include?('impossible to select State Transfer donor') }
+      client = writer.connect('admin', database: 'test')
+      statements = ['ALTER TABLE t ADD UNIQUE (v)', 'INSERT INTO t VALUES (3, 0)']
+      expect(statements.map { |text| Replay::Outcome.of(client, text).error }).to eq([1062, 0])
+      @servers.with_arbitrator do
+        writer.query('SET GLOBAL wsrep_desync = OFF')
+        joiner.wait_until_ready
+      end
+
+      expect(@servers.synchronize).to be(true)
+      expect(joiner.query('SELECT id FROM test.t').flatten).to eq(%w[1 2 3])
+    ensure
+      client&.close
+    end
   end
 end

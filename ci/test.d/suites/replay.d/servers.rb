@@ -88,6 +88,23 @@ module Replay
       FileUtils.rm_rf(@root)
     end
 
+    # Adds a third node to the cluster while the block runs.
+    def with_arbitrator
+      group, address = writer.query('SELECT @@wsrep_cluster_name, @@wsrep_cluster_address').first
+      wait_for_size = lambda do |size|
+        Lab.wait("#{size} nodes", 30) { writer.query("SHOW STATUS LIKE 'wsrep_cluster_size'").dig(0, 1) == size.to_s }
+      end
+      pid = Process.spawn("#{@root}/packages/galera-4/bin/garbd", '--group', group, '--address', address, '--options',
+                          "gmcast.listen_addr=tcp://#{@addresses.first}:4577", chdir: @root, %i[out err] => File::NULL)
+      begin
+        wait_for_size.call(3)
+        yield
+      ensure
+        Process.kill('TERM', pid).then { Process.wait(pid) }
+      end
+      wait_for_size.call(2)
+    end
+
     # Waits until the standby has applied everything. Returns whether both members are still in the cluster.
     def synchronize
       standby.query('SET STATEMENT wsrep_sync_wait = 1 FOR SELECT 1')

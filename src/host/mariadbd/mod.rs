@@ -212,10 +212,10 @@ pub fn recover_position(config: &MemberConfig, progress: &CancellableJobProgress
     }
 }
 
-/// Time without I/O after which a recovery that has reported its position is killed, and that position is used. It is
-/// durable by then. MariaDB 10.11.19 can spin in its shutdown, if it is purging a table with an indexed virtual column or
-/// a long unique key (`close_and_reopen` in `trx0purge.cc`).
-const RECOVERY_SHUTDOWN_STALL: Duration = Duration::from_secs(10);
+/// Time after which a recovery that has reported its position is killed, and that position is used. It is durable by
+/// then. MariaDB 10.11.19 can spin in its shutdown, if it is purging a table with an indexed virtual column or a long
+/// unique key (`close_and_reopen` in `trx0purge.cc`). I/O is no sign of progress then, because a hung shutdown can do some.
+const RECOVERY_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 enum WsrepRecoverOutcome {
     Completed(RecoveredPosition),
@@ -244,12 +244,18 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
         anyhow::Ok(String::from_utf8_lossy_owned(output))
     };
     let has_position = || read_output().is_ok_and(|output| parse_recovered_position(&output).is_some());
-    let is_stalled =
-        |idle| idle > config.timeouts.wsrep_recover_stall || (idle > RECOVERY_SHUTDOWN_STALL && has_position());
+    let mut reported_at = None;
+    let is_stalled = |idle| {
+        if reported_at.is_none() && has_position() {
+            reported_at = Some(Instant::now());
+        }
+        let has_hung_shutdown = reported_at.is_some_and(|at| at.elapsed() > RECOVERY_SHUTDOWN_TIMEOUT);
+        has_hung_shutdown || idle > config.timeouts.wsrep_recover_stall
+    };
     let waited = wait_until_stalled(&mut child, "position recovery", is_stalled, progress);
     let status = match waited {
-        Err(e) if has_position() && !progress.is_cancelled() => {
-            log::warn("position_recovery.shutdown_hung", &[("reason", &format!("{e:#}"))]);
+        Err(_) if has_position() && !progress.is_cancelled() => {
+            log::warn("position_recovery.shutdown_hung", &[("log", &output_path.display())]);
             ExitStatus::default()
         }
         waited => waited?,
@@ -334,7 +340,7 @@ pub fn wait_with_stall_timeout(
 fn wait_until_stalled(
     child: &mut Child,
     description: &str,
-    is_stalled: impl Fn(Duration) -> bool,
+    mut is_stalled: impl FnMut(Duration) -> bool,
     progress: &CancellableJobProgress,
 ) -> Result<ExitStatus> {
     let pid = i32::try_from(child.id()).context("could not convert the process ID")?;
@@ -502,18 +508,22 @@ mod tests {
     #[test]
     fn position_is_used_if_only_the_shutdown_hangs() {
         let dir = tempfile::tempdir().unwrap();
-        let recover = |line: &str| {
+        let recover = |line: &str, hang: &str| {
             let script = format!(
                 "#!/bin/sh\nfor a in \"$@\"; do case $a in --log-error=*) echo '{line}' >\"${{a#*=}}\";; esac; done\n\
-                 exec sleep 60\n"
+                 {hang}\n"
             );
             let mut config = test_config(dir.path(), &script);
             config.timeouts.wsrep_recover_stall = Duration::from_secs(2);
             recover_position(&config, &CancellableJobProgress::default())
         };
-        let found = recover("WSREP: Recovered position: 7851e18c-ebf3-11f1-ac17-33b11858d683:42").unwrap();
-        assert!(matches!(found, RecoveredPosition::Known(position) if position.seqno() == 42), "{found:?}");
-        assert!(recover("InnoDB: Starting crash recovery").unwrap_err().to_string().contains("stalled"));
+        let (sleep, read_files) =
+            ("exec sleep 60", "for _ in $(seq 60); do cat \"$0\" >/dev/null; sleep 1; done; exit 1");
+        for hang in [sleep, read_files] {
+            let found = recover("WSREP: Recovered position: 7851e18c-ebf3-11f1-ac17-33b11858d683:42", hang).unwrap();
+            assert!(matches!(found, RecoveredPosition::Known(position) if position.seqno() == 42), "{found:?}");
+        }
+        assert!(recover("InnoDB: Starting crash recovery", sleep).unwrap_err().to_string().contains("stalled"));
     }
 
     // A supervisor that adopts a running server reads only the log lines of that run.

@@ -63,13 +63,14 @@ module Chaos
       @invariants = Invariants.new(@lab, @workload)
       await_recovery
       redeploy if @failures.empty? && @faults.half_deployed?
+      # The members' columns are read in turn, so DDL must not change them meanwhile.
+      @applier_load&.stop
       check_missed_vote if transactions && @failures.empty?
       check_diagnosis if @failures.empty?
       check_writes(@repaired_at + @seconds) if @failures.empty?
       check_single_writer if @lab.instances_with_job('proxy').any? && @failures.empty?
       @workload.stop
-      @transactions&.stop
-      [@applier_load, @ticket_load].compact.each(&:stop)
+      [@transactions, @ticket_load].compact.each(&:stop)
       may_be_read_only = @schedule.items.any? { |item| %w[full_disk disk].include?(item.how) }
       @failures.concat(@transactions.failures(may_be_read_only: may_be_read_only)) if transactions && @seconds
       accept_forced_bootstraps
@@ -336,7 +337,7 @@ module Chaos
           'processes' => 'ps axfo pid,ppid,stat,etime,wchan:20,args',
           'sockets' => 'ss -tanp',
           'galera' => "cd #{Faults::STORE}; ls -la . data galera; " \
-                      'cat data/grastate.dat data/gvwstate.dat galera/member-state.json',
+                      'cat data/grastate.dat data/gvwstate.dat galera/member-state.json galera/recovery.log',
           'journal' => "cat #{Faults::STORE}/galera/journal.jsonl"
         }
         evidence.each do |name, command|

@@ -11,7 +11,7 @@ module Bench
   # Counts the errors that the documented connection pools pass on to their applications in switchovers and deploys.
   class ClientErrors
     CLIENTS_PER_POOL = 2
-    SWITCHOVERS_PER_RUN = 10
+    SWITCHOVERS_PER_RUN = 5
     # With the pause between transactions, each connection is in use for about a quarter of the time.
     TRANSACTION = 'INSERT INTO requests VALUES (UUID(), SLEEP(0.02))'
     PAUSE_SECONDS = (0.04..0.12)
@@ -57,7 +57,8 @@ module Bench
     # Returns the failures of all runs, and the longest write pause of each.
     def measure(writer, event, runs)
       before = @failures.size
-      pauses = Array.new(runs) do
+      pauses = Array.new(runs) do |run|
+        puts "#{Time.now.utc.strftime('%T')} #{event} #{run + 1}"
         writer.measure(event) do
           yield
           sleep 2
@@ -100,7 +101,10 @@ module Bench
 
     def run_transaction(client)
       answer = client.run_transaction(TRANSACTION)
-      @failures << Failure.new(client.language, client.sent_commit?, answer.match?(REJECTION)) unless answer == 'ok'
+      unless answer == 'ok'
+        puts "  #{Time.now.utc.strftime('%T.%L')} #{client.language}: #{answer}"
+        @failures << Failure.new(client.language, client.sent_commit?, answer.match?(REJECTION))
+      end
       sleep rand(PAUSE_SECONDS)
     end
 

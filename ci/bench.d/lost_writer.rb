@@ -14,7 +14,7 @@ module Bench
 
     def run
       rows = @columns.product([3, 5]).map do |column, members|
-        Cluster.deploy(@lab, column, members: members, ops: Lab::OpsFiles.minimal(proxy: true)) do |cluster|
+        Cluster.deploy(@lab, column, members: members) do |cluster|
           [Cluster::PROFILES.fetch(column), members, *measure_faults(cluster)]
         end
       end

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 require_relative '../lab.d/stalls'
-require_relative 'sysbench'
+require_relative 'cluster'
 
 module Bench
   # Measures the longest gap between a proxy client's acknowledged writes during an event, including the member's
@@ -21,14 +21,12 @@ module Bench
     # Seconds that a measurement continues after all members are Synced, to include the proxy's reaction.
     TAIL_SECONDS = 1
 
-    # `sysbench_rate` adds a background load, in transactions per second.
-    def initialize(lab, columns: Cluster::PROFILES.keys, events: nil, runs: 7, members: 3, sysbench_rate: nil, **)
-      @lab, @columns, @events, @runs, @members, @sysbench_rate = lab, columns, events, runs, members, sysbench_rate
+    def initialize(lab, columns: Cluster::PROFILES.keys, events: nil, runs: 7, **)
+      @lab, @columns, @events, @runs = lab, columns, events, runs
     end
 
     def run
-      workload = @sysbench_rate ? "sysbench at #{@sysbench_rate} transactions/s" : 'no other load'
-      puts "Longest write pause in seconds, #{@members} members, #{workload}: median (maximum) of #{@runs} runs"
+      puts "Longest write pause in seconds: median (maximum) of #{@runs} runs"
       results = @columns.to_h { |column| [column, measure_column(column)] }
       rows = EVENTS.merge(STALLS).slice(*results.values.flat_map(&:keys)).map do |event, title|
         [title,
@@ -49,17 +47,11 @@ module Bench
     # Returns the LedgerWriter::Stats of all runs, by event.
     def measure_column(column)
       events = @events || (column == 'fast' ? POWER_EVENTS : EVENTS.keys)
-      Cluster.deploy(@lab, column, members: @members) do |cluster|
+      Cluster.deploy(@lab, column) do |cluster|
         cluster.with_client do |client|
-          with_load(cluster) do
-            events.to_h { |event| [event, measure_event(cluster, client, event, "#{column} #{event}")] }
-          end
+          events.to_h { |event| [event, measure_event(cluster, client, event, "#{column} #{event}")] }
         end
       end
-    end
-
-    def with_load(cluster, &block)
-      @sysbench_rate ? Sysbench.new(cluster).prepare.with_load(@sysbench_rate, &block) : yield
     end
 
     def measure_event(cluster, client, event, label)

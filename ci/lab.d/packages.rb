@@ -64,7 +64,7 @@ class Lab
     def install(series)
       install_third_party(series)
       install_mariadb_galera unless compiled.include?('mariadb-galera')
-      # Optional, because most benchmarks do not build it.
+      # Optional, because most chaos schedules do not build it.
       uses_cargo_backup = !compiled.include?('galera-backup') && File.executable?(cargo_output('galera-backup'))
       install_executable('galera-backup') if uses_cargo_backup
     end

@@ -172,6 +172,7 @@ impl WriterExecutor {
             WriterCommand::Close => self.gate()?.close().map(|()| Some(WriterEvent::Closed))?,
             WriterCommand::RemoveMarker => self.marker.remove().map(|()| Some(WriterEvent::MarkerRemoved))?,
             WriterCommand::KillSessions(ids) => self.gate()?.kill_sessions(ids).map(|()| None)?,
+            WriterCommand::KillQuietSessions(ids) => self.gate()?.kill_quiet_sessions(&ids).map(|()| None)?,
             WriterCommand::SetEventScheduler(on) => self.gate()?.set_event_scheduler(on).map(|()| None)?,
             WriterCommand::AnnounceHandover => {
                 self.announce_handover();

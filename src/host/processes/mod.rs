@@ -441,7 +441,7 @@ pub fn disk_write_bytes(pid: i32) -> u64 {
 }
 
 /// How much a thread has run, from `schedstat` and `io` in `/proc/PID/task/TID`.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ThreadActivity {
     cpu_nanos: u64,
     wakeups: u64,

@@ -7,8 +7,8 @@ const mysql = require('mysql2/promise');
 readline.createInterface({ input: process.stdin }).on('line', async (statement) => {
   let connection;
   try {
-    connection = await pool.getConnection();
-    for (const sql of ['BEGIN', statement]) await connection.query({ sql, timeout: 15000 });
+    connection = await begin();
+    await connection.query({ sql: statement, timeout: 15000 });
     process.stdout.write('committing ');
     await connection.query({ sql: 'COMMIT', timeout: 15000 });
     connection.release();

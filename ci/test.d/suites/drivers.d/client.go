@@ -21,7 +21,7 @@ func main() {
 
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		var refused *mysql.MySQLError
-		switch err := runTransaction(pool, input.Text()); {
+		switch err := runTransaction(begin, input.Text()); {
 		case err == nil:
 			fmt.Println("ok")
 		case isDisconnect(err):
@@ -34,8 +34,8 @@ func main() {
 	}
 }
 
-func runTransaction(pool *sql.DB, statement string) error {
-	transaction, err := pool.Begin()
+func runTransaction(begin func() (*sql.Tx, error), statement string) error {
+	transaction, err := begin()
 	if err != nil {
 		return err
 	}

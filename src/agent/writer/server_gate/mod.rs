@@ -1,9 +1,11 @@
 //! The connection with which the agent opens and closes the local server.
 
+mod quiet_sessions;
 mod record;
 mod sampling;
 mod sessions;
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
@@ -19,6 +21,7 @@ use protocol::rules::writer::grace::OpenTransaction;
 use protocol::types::observation::SqlProbe;
 use protocol::types::server_process::ProcessId;
 
+use self::quiet_sessions::SessionThread;
 pub(crate) use self::record::ClaimOutcome;
 pub use self::record::store_read_only_mode;
 
@@ -47,6 +50,8 @@ pub(crate) struct ServerGate {
     record_read_at: Option<Instant>,
     /// The last list of open transactions, and when it was read.
     transactions: Option<(Instant, Vec<OpenTransaction>)>,
+    /// The threads of the sessions that were idle at the last sample, by session ID.
+    idle_threads: BTreeMap<u64, SessionThread>,
     is_broken: bool,
 }
 
@@ -72,6 +77,7 @@ impl ServerGate {
             is_suspended: false,
             record_read_at: None,
             transactions: None,
+            idle_threads: BTreeMap::new(),
             is_broken: false,
         };
         gate.execute("SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1, wsrep_dirty_reads = OFF")?;

@@ -19,6 +19,8 @@ use crate::timers::{HOLDING_TIMEOUT, PROXY_CUT_TIMEOUT};
 /// InnoDB refreshes `INNODB_TRX` only after it has not been read for 100 ms. One interval also lets the proxies notice
 /// the handover, and short sessions disconnect.
 pub const SAMPLE_INTERVAL: Duration = Duration::from_millis(105);
+/// For this time, only the idle sessions that are also quiet are ended. Those of a saturated pool never are.
+const QUIET_SESSIONS_TIMEOUT: Duration = Duration::from_millis(150);
 /// A kill takes a fraction of a millisecond, in which the sessions after it in the sample can become busy.
 const MAX_IDLE_KILLS_PER_SAMPLE: usize = 20;
 /// Number of changed rows from which a rollback would noticeably extend the clients' pause.
@@ -146,6 +148,10 @@ pub enum GraceState {
     Running {
         to_kill: Vec<u64>,
     },
+    /// These sessions are idle, and must be killed if they are also quiet.
+    AwaitingQuiet {
+        idle: Vec<u64>,
+    },
     Ended,
 }
 
@@ -209,7 +215,7 @@ impl SessionGrace {
             || self.current_part.as_ref().is_none_or(|part| now >= part.sampled_at + SAMPLE_INTERVAL)
     }
 
-    fn ends_idle_sessions(&self) -> bool {
+    pub fn ends_idle_sessions(&self) -> bool {
         self.stage == GraceStage::Holding && self.schema_change_count.is_some()
     }
 
@@ -260,6 +266,9 @@ impl SessionGrace {
         // In the first part, this time lets a migration show itself.
         let is_too_early = elapsed < SAMPLE_INTERVAL;
         let is_waiting = has_time && (is_too_early || awaits_idleness || !part.awaited.is_empty());
+        if is_waiting && ends_idle_sessions && elapsed < QUIET_SESSIONS_TIMEOUT {
+            return GraceState::AwaitingQuiet { idle: sample.idle_applications().iter().map(|it| it.id).collect() };
+        }
         if is_waiting || !blockers.is_empty() {
             let overdue = blockers.iter().filter(is_overdue).map(|(id, _)| *id).collect();
             return GraceState::Running { to_kill: if ends_idle_sessions { sample.idle_sessions() } else { overdue } };
@@ -416,11 +425,22 @@ mod tests {
                 let mut sample = sample_at(*at);
                 sample.sessions.retain(|_| killed_at.is_none());
                 let state = grace.on_sample(&sample, Duration::from_millis(50 * at));
-                killed_at = killed_at.or((state == GraceState::Running { to_kill: vec![7] }).then_some(*at));
+                let ends_session =
+                    [GraceState::Running { to_kill: vec![7] }, GraceState::AwaitingQuiet { idle: vec![7] }];
+                killed_at = killed_at.or(ends_session.contains(&state).then_some(*at));
                 state == GraceState::Ended
             });
             assert_eq!((killed_at, ended_at), (expected_kill, Some(expected_end)), "{case}");
         });
+    }
+
+    #[test]
+    fn idle_session_that_is_never_quiet_is_killed_later() {
+        let mut grace = SessionGrace::new(Some(Duration::from_secs(2)));
+        let states =
+            [0, 200, 210, 340, 350].map(|ms| grace.on_sample(&pooled("Sleep", false), Duration::from_millis(ms)));
+        let if_quiet = || GraceState::AwaitingQuiet { idle: vec![7] };
+        assert_eq!(states[2..], [if_quiet(), if_quiet(), GraceState::Running { to_kill: vec![7] }]);
     }
 
     #[test]

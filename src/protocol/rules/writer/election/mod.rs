@@ -27,6 +27,8 @@ use crate::types::writer::{Candidacy, ProxyContact, ReadOnlyMode, WriterPhase, W
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Poll interval while the role is about to move. It adds to the clients' pause.
 pub const FAST_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A session of a busy pool is idle only briefly, and two samples must find it so.
+const IDLE_SESSIONS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 const FAST_POLL_PERIOD: Duration = Duration::from_secs(3);
 /// Interval at which a standby asks its peers whether the writer has closed, in case the announcement was lost.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -122,6 +124,8 @@ pub enum WriterCommand {
     /// Send `SessionsSampled`.
     SampleSessions,
     KillSessions(Vec<u64>),
+    /// Kill those of these idle sessions that have not run since an earlier such command.
+    KillQuietSessions(Vec<u64>),
     /// Send `LagChecked`, or fail if the server lags.
     CheckLag,
     /// Send `MarkerSet`.
@@ -220,7 +224,13 @@ impl WriterElection {
 
     /// Returns the pause before the next poll.
     pub fn poll_interval(&self, has_failed: bool, now: Duration) -> Duration {
-        if !has_failed && now < self.polls_fast_until { FAST_POLL_INTERVAL } else { POLL_INTERVAL }
+        if has_failed || now >= self.polls_fast_until {
+            POLL_INTERVAL
+        } else if self.grace.as_ref().is_some_and(SessionGrace::ends_idle_sessions) {
+            IDLE_SESSIONS_POLL_INTERVAL
+        } else {
+            FAST_POLL_INTERVAL
+        }
     }
 
     /// Makes the polls of the next seconds frequent.
@@ -459,6 +469,7 @@ impl WriterElection {
         }
         match state {
             GraceState::Running { to_kill } => self.commands.push(WriterCommand::KillSessions(to_kill)),
+            GraceState::AwaitingQuiet { idle } => self.commands.push(WriterCommand::KillQuietSessions(idle)),
             GraceState::Ended => self.begin_step(action, 0, reason),
         }
     }

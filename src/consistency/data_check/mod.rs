@@ -79,9 +79,11 @@ impl CheckOptions {
         }
     }
 
-    fn includes(&self, name: &TableName) -> bool {
+    /// Returns a test for whether a table is in the scope. A recheck after a migration names thousands.
+    fn scope_filter(&self) -> impl Fn(&TableName) -> bool {
         let is_unlimited = self.databases.is_empty() && self.tables.is_empty();
-        is_unlimited || self.databases.contains(&name.database) || self.tables.contains(name)
+        let tables = BTreeSet::from_iter(&self.tables);
+        move |name| is_unlimited || self.databases.contains(&name.database) || tables.contains(name)
     }
 
     fn describe_scope(&self) -> Option<String> {
@@ -163,8 +165,9 @@ fn list_tables(
     options: &CheckOptions,
 ) -> Result<(BTreeMap<TableName, ListedTable>, Vec<Difference>)> {
     let (mut tables, mut differences) = (BTreeMap::new(), BTreeMap::new());
+    let is_in_scope = options.scope_filter();
     for response in session.participants.read_all(&Read::ListTables)? {
-        for table in response.tables.into_iter().filter(|table| options.includes(&table.name)) {
+        for table in response.tables.into_iter().filter(|table| is_in_scope(&table.name)) {
             tables.entry(table.name.clone()).or_insert(table);
         }
         differences.extend(response.known_differences.into_iter().map(|d| ((d.kind, d.object.clone()), d)));

@@ -62,6 +62,12 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
     [output.lines.map { |l| l.chomp.split("\t") }.select { |pair| pair.size == 2 }.to_h, log]
   end
 
+  # The server is stopped at once, so an applier may start only after the provider has closed. It says so, and exits.
+  def complaints(log)
+    log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)
+      .grep_v(/async recv cannot start, provider in CLOSED/)
+  end
+
   define_method(:pem) do |name|
     variables = Lab::Variables.new(File.join(@directory, 'variables.yml'), [
       { 'name' => 'ca', 'type' => 'certificate',
@@ -89,7 +95,7 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
                               'HAVE_SSL' => 'DISABLED'), log
     expect(result['WSREP_PROVIDER_OPTIONS'])
       .to include('gcache.size = 8M', 'pc.recovery = true', 'pc.weight = 1', 'pc.ignore_sb = false')
-    expect(log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)).to eq([])
+    expect(complaints(log)).to eq([])
   end
 
   it 'accepts every option and reaches Synced with TLS and special characters' do
@@ -107,6 +113,6 @@ RSpec.describe 'job mariadb: starting mariadbd with the rendered my.cnf', type: 
                               'INIT_CONNECT' => %q(SET @a = "x # \\\\\\\\ y")), log
     expect(result['WSREP_PROVIDER_OPTIONS']).to include('gcs.fc_limit = 77', 'socket.ssl = YES')
     expect(log).to include('listening at ssl://0.0.0.0:4567')
-    expect(log.lines.grep(/\[ERROR\]|unknown (option|variable)|deprecated/)).to eq([])
+    expect(complaints(log)).to eq([])
   end
 end

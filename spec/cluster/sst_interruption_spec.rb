@@ -77,13 +77,14 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   it 'restarts after the joiner is killed, and leaves no SST script running', :gate do
     during_sst_to_mysql2 { lab.kill(2) }
+    killed_at = Time.now
     wait_healthy(limit: 240)
     expect(log(2)).to include('the previous SST was interrupted and will be retried')
     wait('all SST scripts to exit') { lab.members.all? { |i| scripts(i).empty? } }
     measured = wait('the SST to be measured') do
       monitoring(2).dig('journal_stats', 'recent_events').find { |it| it['event'] == 'sst.measured' }
     end
-    expect(measured['details']).to include('seconds' => be >= 5)
+    expect(measured['details']).to include('seconds' => be_between(1, Time.now - killed_at))
   end
 
   # The listener runs under `timeout`, which is in neither mariadbd's nor the script's process group.

@@ -122,7 +122,9 @@ module Bench
     def measure_interfaces
       COMMANDS.each { |command| measure(command) { ctl("#{command.sub('OLDEST') { oldest_backup }} >/dev/null") } }
       agent = JSON.parse(File.read(@lab.vm(@member).job_file('galera-agent', 'config/galera-agent.yml')))
-      curl = "curl --fail -sSk -u #{agent.values_at('username', 'password').join(':')} https://127.0.0.1:9200"
+      client = '/var/vcap/jobs/galera-agent/config/tls/client'
+      curl = "curl --fail -sSk --cert #{client}.pem --key #{client}.key " \
+             "-u #{agent.values_at('username', 'password').join(':')} https://127.0.0.1:9200"
       ENDPOINTS.each { |path| measure("GET #{path}") { shell("#{curl}#{path}") } }
       ERRANDS.each do |errand|
         measure("Errand #{errand}") do

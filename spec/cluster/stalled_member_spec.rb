@@ -86,8 +86,8 @@ RSpec.describe 'a member that blocks the others', type: :cluster do
   end
 
   it 'is restarted if an import has deadlocked with a schema change' do
-    # Idle appliers poll while one applier waits to apply a view.
-    rows(writer, 'SET GLOBAL wsrep_slave_threads = 16')
+    # Idle appliers poll while one applier waits to apply a view. A lab on Debian's Galera has only one.
+    rows(writer, 'SET GLOBAL wsrep_slave_threads = 128')
     with_client_load('an import deadlock') do
       stalls.import_deadlock(writer) do
         expect_removal(writer, 'lock')

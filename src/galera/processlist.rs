@@ -161,6 +161,11 @@ impl ProcesslistSession {
         self.user == SYSTEM_USER && !self.command.starts_with("Slave")
     }
 
+    /// Returns whether this is an applier that waits for its next write set, or still certifies it.
+    pub fn is_between_write_sets(&self) -> bool {
+        self.is_applier() && ["wsrep applier idle", "wsrep applier committed"].contains(&self.state.as_str())
+    }
+
     pub fn is_client(&self, admin_user: &str) -> bool {
         ![SYSTEM_USER, "event_scheduler", admin_user].contains(&self.user.as_str())
     }

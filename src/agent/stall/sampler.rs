@@ -144,7 +144,13 @@ impl StallSampler {
                 return session.is_applier() && !session.is_waiting_for_lock();
             };
             self.threads.insert(key, current);
-            previous.get(&key).is_some_and(|earlier| current.has_worked_since(*earlier))
+            previous.get(&key).is_some_and(|earlier| {
+                if session.is_between_write_sets() {
+                    current.has_been_busy_since(*earlier)
+                } else {
+                    current.has_worked_since(*earlier)
+                }
+            })
         };
         let working = sessions.iter().filter(|session| has_worked(session)).map(|session| session.id).collect();
         Ok(ReplicationActivity { sessions, working, row_lock_waiters, is_behind, ..ReplicationActivity::default() })

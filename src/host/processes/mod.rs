@@ -461,6 +461,13 @@ impl ThreadActivity {
         })
     }
 
+    /// Like [`Self::has_worked_since`], for a thread that may only be polling. Of 127 that each polled for 0.7 ms in a
+    /// second, one was charged 10 to 34 ms in most seconds.
+    pub fn has_been_busy_since(self, earlier: ThreadActivity) -> bool {
+        const MIN_CPU_NANOS: u64 = 100_000_000;
+        self.cpu_nanos >= earlier.cpu_nanos + MIN_CPU_NANOS || self.io_bytes >= earlier.io_bytes + (1 << 20)
+    }
+
     /// Returns whether the thread has computed, or waited for a series of reads, since about a second ago.
     ///
     /// Waking alone is no work. A thread that waits for a lock wakes once a second. While one applier waits to apply a
@@ -511,6 +518,15 @@ mod tests {
             let activity = ThreadActivity { cpu_nanos: cpu_millis * 1_000_000, wakeups, io_bytes };
             assert_eq!(activity.has_worked_since(ThreadActivity::default()), expected, "{case}");
         });
+    }
+
+    #[test]
+    fn spike_of_a_polling_thread_is_not_busy() {
+        let is_busy = |millis: u64| {
+            let activity = ThreadActivity { cpu_nanos: millis * 1_000_000, wakeups: 100, io_bytes: 0 };
+            activity.has_been_busy_since(ThreadActivity::default())
+        };
+        assert_eq!([1, 34, 300].map(is_busy), [false, false, true]);
     }
 
     #[test]

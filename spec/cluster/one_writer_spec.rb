@@ -116,7 +116,10 @@ RSpec.describe 'the single writer', type: :cluster do
     wait('flow control') do
       raise "the commits ended before flow control began: #{commits.value}" unless commits.alive?
 
-      wsrep(writer, 'local_send_queue').to_i.positive?
+      # Every commit passes through the queue, so it must also stay there.
+      seqno = wsrep(writer, 'last_committed')
+      sleep 0.5
+      wsrep(writer, 'local_send_queue').to_i.positive? && wsrep(writer, 'last_committed') == seqno
     end
     switchover = Thread.new { ctl(writer, 'switchover', standbys.first, '--wait', '1s', limit: 200) }
     wait('the writer to wait for the commit') do

@@ -78,8 +78,11 @@ RSpec.describe "an operator's daily work", type: :cluster do
       expect(workload.dig('connections', 'accounts')).to include(include('user' => 'client', 'count' => 9))
       wait_warning('BlockingSession', /session #{id} of user client on #{writer}/)
       expect(dana('diagnose').text).to match(/First .* galera-ctl kill #{id} --member #{writer}/)
-      expect(metrics(writer)).to include("\nmariadb_galera_lock_waits 8\n", '_database_size_bytes{database="ledger"}')
-        .and match(/^mariadb_galera_oldest_transaction_seconds \d{2,}$/)
+      # The agent samples the waits every few seconds, and the sizes every minute.
+      [/^mariadb_galera_lock_waits 8$/, /^mariadb_galera_oldest_transaction_seconds \d{2,}$/,
+       /^mariadb_galera_database_size_bytes\{database="ledger"\} /].each do |series|
+        wait(series.source) { metrics(writer).match?(series) }
+      end
     end
     expect(workload.dig('statement_kinds', 'kinds').first)
       .to include('statement' => start_with('UPDATE `ledger` . `accounts` SET `note` = ?'), 'count' => be >= 8)

@@ -220,12 +220,16 @@ RSpec.describe "an operator's daily work", type: :cluster do
     expect(audit + ctl(writer, 'events').out).not_to include('hunter2')
     expect(log(standby, 'mariadb/server_audit.log')).to match(/,dana,.*SET balance = \?',1792$/)
 
-    lab.exec(standby, 'mkfifo', '-m', '666', '/tmp/switched')
-    late = "DO GET_LOCK('shell', 0);\nsystem cat /tmp/switched\nUPDATE ledger.accounts SET balance = 7;\n"
-    shell = Thread.new(standby) { |member| dana('sql', on: member, stdin: late, limit: 180) }
-    wait('the session') { value(writer, "SELECT IS_FREE_LOCK('shell')") == '0' }
-    standby.tap { switch_over }.then { |member| lab.exec(member, 'sh', '-c', ': > /tmp/switched') }
-    expect(shell.value.err).to match(/ERROR (2006|2013)/)
+    shells = { standby => [], writer => ['--local'] }.to_h do |member, options|
+      lab.exec(member, 'mkfifo', '-m', '666', '/tmp/switched')
+      late = "DO GET_LOCK('#{member}', 0);\nsystem cat /tmp/switched\nUPDATE ledger.accounts SET balance = 7;\n"
+      shell = Thread.new { dana('sql', *options, on: member, stdin: late, limit: 180) }
+      wait('the session') { value(writer, "SELECT IS_FREE_LOCK('#{member}')") == '0' }
+      [member, shell]
+    end
+    switch_over
+    shells.each_key { |member| lab.exec(member, 'sh', '-c', ': > /tmp/switched') }
+    expect(shells.values.map { |shell| shell.value.err }).to all match(/ERROR (2006|2013)/)
     expect(done('sql', '-N', '-e', 'SELECT SUM(balance) FROM ledger.accounts')).to eq("200\n")
   end
 

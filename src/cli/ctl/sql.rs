@@ -88,13 +88,16 @@ impl SqlArgs {
     }
 
     fn choose_target(&self, config: &MemberConfig) -> SqlTarget {
-        if self.local || !config.single_writer {
+        if !config.single_writer {
             return SqlTarget::Local;
+        }
+        if self.local {
+            return SqlTarget::LocalWhileWriter;
         }
         match find_writer(config) {
             // A writer keeps its role while its agent is down.
             Some(writer) if writer.name == config.instance && fetch_statuses(config, &[writer]).is_empty() => {
-                SqlTarget::Local
+                SqlTarget::LocalWhileWriter
             }
             Some(writer) => SqlTarget::Writer(writer.clone()),
             None => {
@@ -102,7 +105,7 @@ impl SqlArgs {
                     "galera-ctl",
                     format!("no writer was found, so this session is on {}, as with --local", config.instance),
                 );
-                SqlTarget::Local
+                SqlTarget::LocalWhileWriter
             }
         }
     }

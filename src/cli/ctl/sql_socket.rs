@@ -11,6 +11,7 @@ use host::agent_api::routes;
 use host::config::MemberConfig;
 use host::program::command_line::print_error;
 use host::program::operator::{login_name, plain_name};
+use host::state::server_marker::ServerMarker;
 use protocol::types::cluster_topology::Member;
 use tempfile::TempDir;
 use tokio::net::{UnixListener, UnixStream};
@@ -18,12 +19,15 @@ use tokio::sync::RwLock;
 
 /// Time for the audit records of the statements that were still running.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+const MARKER_POLL_INTERVAL: Duration = Duration::from_millis(5);
 const BUFFER_BYTES: usize = 64 * 1024;
 
 #[derive(Debug, Clone)]
 pub(super) enum SqlTarget {
     /// The server on this VM. Needs no agent.
     Local,
+    /// The same, but a session that begins while this member is the writer ends with that role.
+    LocalWhileWriter,
     /// The server of a member, through its agent.
     Member(Member),
     /// The same, but a session ends when that member stops being the writer.
@@ -76,8 +80,19 @@ impl Drop for SqlSocket {
 async fn serve_client(mut client: UnixStream, config: &MemberConfig, target: &SqlTarget) {
     let operator = format!("{} {}", plain_name(&login_name()), config.instance);
     let (member, route) = match target {
-        SqlTarget::Local => {
-            let _ = relay_session(client, &config.mariadb, &operator, std::future::pending()).await;
+        SqlTarget::Local | SqlTarget::LocalWhileWriter => {
+            let marker = ServerMarker::writer(&config.paths.run_dir);
+            let ends_with_role = matches!(target, SqlTarget::LocalWhileWriter) && marker.is_set();
+            let ended = async {
+                if !ends_with_role {
+                    std::future::pending::<()>().await;
+                }
+                // No other member claims the role until the marker is gone.
+                while marker.is_set() {
+                    tokio::time::sleep(MARKER_POLL_INTERVAL).await;
+                }
+            };
+            let _ = relay_session(client, &config.mariadb, &operator, ended).await;
             return;
         }
         SqlTarget::Member(member) => (member, routes::SQL.to_owned()),

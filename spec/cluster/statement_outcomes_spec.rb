@@ -46,12 +46,15 @@ RSpec.describe 'the outcome of a statement', :gate, :patched do
     with_servers(options: %w[--wsrep-mode=STRICT_REPLICATION,REQUIRED_PRIMARY_KEY,DISALLOW_LOCAL_GTID])
     it_plays scripts.fetch('the default guard settings')
 
-    it 'leaves no password in an error log if the statement fails' do
+    it 'leaves no password in an error log or a saved write set if the statement fails' do
       ['admin> CREATE USER present', "admin> CREATE USER present IDENTIFIED BY 'hunter2' --> 1396",
        "admin> ALTER USER missing IDENTIFIED BY 'hunter2' --> 1396",
        "admin> GRANT SELECT ON test.missing TO present IDENTIFIED BY 'hunter2' --> 1146"].each { |line| play(line) }
       expect(@servers.standby.error_log(0)).to include('Operation ALTER USER failed')
       expect(@servers.members.map { |it| it.error_log(0).lines.grep(/hunter2/) }).to all(be_empty)
+      saved = Dir[File.join(@servers.standby.data_dir, 'GRA_*')].map { |file| File.binread(file) }
+      expect(saved.size).to be >= 2
+      expect(saved.grep(/hunter2/)).to be_empty
     end
 
     it 'logs the creator of a role, who must get it in a replay too' do

@@ -1,5 +1,5 @@
-//! The tables whose rows must be compared soon. Each member executes DDL itself, without the client's time zone, so DDL
-//! can leave different rows under equal definitions.
+//! The tables whose rows must be compared soon. Each member executes DDL itself, so DDL can leave different rows under
+//! equal definitions.
 
 use std::collections::BTreeMap;
 

@@ -462,7 +462,7 @@ impl ThreadActivity {
     }
 
     /// Like [`Self::has_worked_since`], for a thread that may only be polling. Of 127 that each polled for 0.7 ms in a
-    /// second, one was charged 10 to 34 ms in most seconds.
+    /// second, one was charged 10 to 34 ms in every other second.
     pub fn has_been_busy_since(self, earlier: ThreadActivity) -> bool {
         const MIN_CPU_NANOS: u64 = 100_000_000;
         self.cpu_nanos >= earlier.cpu_nanos + MIN_CPU_NANOS || self.io_bytes >= earlier.io_bytes + (1 << 20)

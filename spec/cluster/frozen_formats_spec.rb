@@ -27,6 +27,8 @@ RSpec.describe 'data that another release wrote', type: :cluster do
       wait('the first backup', 180) { backup_status(0)['backups']&.any? }
       # The samples of 0.9.0 cover keys of the operator's own.
       configure_backup(recipients: [], identity: nil)
+      expect_success(ctl(0, *%w[settings set long_query_time 7]))
+      expect_success(ctl(0, *%w[access grant visitor --database ledger --for 1h]))
       write(0, 'in the backup')
       name = wait('a backup') { backup(0, 'take').text[/Taken: ([^,]+)/, 1] }
       write(0, 'in the binary logs')
@@ -92,6 +94,10 @@ RSpec.describe 'data that another release wrote', type: :cluster do
       expect_success(backup(0, *command_from_plan(plan)))
       expect_ledger(['in the backup', 'in the binary logs'])
       wait('a writer') { open_members.one? }
+      next if version.start_with?('0.9.0')
+
+      wait('the override') { value(2, 'SELECT @@global.long_query_time').to_f.round == 7 }
+      expect_success(ctl(0, *%w[settings unset long_query_time]))
     end
   end
 end

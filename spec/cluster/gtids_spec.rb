@@ -62,6 +62,35 @@ RSpec.describe 'the GTIDs that a replica sees', :patched, type: :cluster, order:
     expect([logged, logged.size]).to match([logged.uniq, be > 10])
   end
 
+  # Returns the sequence numbers in the member's binary logs, from `first` on.
+  def logged_since(member, first)
+    events = rows(member, 'SHOW BINARY LOGS').flat_map { |file, _| rows(member, "SHOW BINLOG EVENTS IN '#{file}'") }
+    events.flatten.join(' ').scan(/GTID 0-1-(\d+)/).map { |number,| Integer(number) }.select { |it| it >= first }
+  end
+
+  # Only some crashes fall between the binary log's flush and the storing of the position.
+  it 'stay equal, and are not repeated, if the writer crashes while it commits sequences' do
+    rows(current_writer, 'CREATE SEQUENCE ledger.numbers; CREATE TABLE ledger.numbered (id BIGINT PRIMARY KEY)')
+    loads = [['SELECT NEXTVAL(ledger.numbers)'],
+             ['BEGIN', 'INSERT INTO ledger.numbered VALUES (NEXTVAL(ledger.numbers))', 'COMMIT']]
+    8.times do
+      writer, first = current_writer, next_sequence
+      clients = loads.map do |statements|
+        Thread.new(connect(writer)) do |session|
+          loop { session.query(*statements) }
+        rescue Lab::Connection::Lost
+          nil
+        end
+      end
+      wait('commits') { Integer(value(writer, 'SELECT @@gtid_binlog_pos')[/\b0-1-(\d+)/, 1]) > first + 100 }
+      lab.kill(writer)
+      clients.each(&:join)
+      wait_healthy
+      last = next_sequence
+      expect(lab.members.map { |member| logged_since(member, first) }).to all(eq([*first..last]))
+    end
+  end
+
   it 'jump, so that a writer opens, although readers lock the heartbeat after a bootstrap' do
     before = next_sequence
     rows(current_writer, "GRANT SELECT ON mariadb_galera.* TO 'client'")

@@ -43,6 +43,23 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     expect(value(0, 'SELECT @@wsrep_provider_options')).to include('socket.ssl = YES')
   end
 
+  it 'writes TLS records only to sockets, on both sides of an IST', :patched do
+    lab.stop(2)
+    write(0, 'for the IST')
+    decisions = Lab::LogTail.new(lab.vm(2), Lab::LogTail::SUPERVISOR)
+    lab.start(2, await: false)
+    wait('the joiner') { decisions.read.include?('mariadbd.started') && lab.mariadbd(2) }
+    trace = File.join(lab.dir, 'writes.trace')
+    servers = lab.members.flat_map { |member| lab.vm(member).processes('mariadbd') }.map { |pid| "--attach=#{pid}" }
+    tracer = spawn(*%w[strace -q -f -y --detach-on=execve --trace=write --output], trace, *servers)
+    wait_healthy
+    Process.kill('INT', tracer)
+    Process.wait(tracer)
+    records = File.readlines(trace).grep(/ write\(\d+(<.*>)?, "\\27\\3\\3/)
+    expect([records.size, records.grep_v(/<socket:/)]).to match([be_positive, []])
+    expect_nothing_lost
+  end
+
   it "does not fill the error log with the agents' probes of the Galera port" do
     wait('the agents to reach all ports') do
       ctl(1, 'diagnose').text.include?('reaches every other on the agent and Galera ports')

@@ -164,15 +164,14 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_success(backup(2, 'verify'))
   end
 
-  it 'takes a correct backup soon after the system tables were optimized' do
-    last_aria_checkpoint = -> { expect_success(lab.exec(2, 'cksum', data_path(2, 'aria_log_control'))).out }
+  it 'takes a correct backup soon after the system tables were optimized', :patched do
     rows(2, 'CREATE PROCEDURE ledger.brief() DO 1; DROP PROCEDURE ledger.brief')
-    # Setting the interval takes a checkpoint, so the next one is 30 s away.
-    rows(2, 'SET GLOBAL aria_checkpoint_interval = 30')
-    before = last_aria_checkpoint.call
-    rows(2, 'OPTIMIZE TABLE mysql.proc, mysql.time_zone_leap_second')
-    wait('an Aria checkpoint', 60) { last_aria_checkpoint.call != before }
-    expect_success(backup(2, 'verify', take_backup(2)))
+    # Setting the interval takes an Aria checkpoint, so the next one is 30 s away.
+    checkpoint = 'SET GLOBAL aria_checkpoint_interval = 30'
+    ["#{checkpoint}; OPTIMIZE TABLE mysql.proc, mysql.time_zone_leap_second", checkpoint].each do |statements|
+      rows(2, statements)
+      expect_success(backup(2, 'verify', take_backup(2)))
+    end
   end
 
   it 'refuses to back up a member whose SST omitted a table', :gate do
@@ -183,6 +182,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
   end
 
   it 'detects a backup with changed bytes or rows, and keeps the last verified backup' do
+    expect_success(backup(2, 'verify', take_backup(2)))
     configure_backup([2], keep: 1, keep_for: '0s')
     verified = stored_backups.select { |folder| Dir["#{folder}/verified-*"].any? }.last(1)
     take_backup(2)

@@ -250,11 +250,13 @@ fn current_reaches<'r, 'a>(reaches: &'r [BackupReach<'a>]) -> Vec<&'r BackupReac
 }
 
 /// Returns the reach with the latest end, preferring newer backups. A forced bootstrap reuses seqnos, so they are
-/// compared only within one chain or one epoch.
+/// compared only within one chain or one epoch. Reverted disks reuse them too, so another chain must also end later.
 fn furthest_reach<'r, 'a>(current: &[&'r BackupReach<'a>]) -> Option<&'r BackupReach<'a>> {
     let newest = current.last()?.backup;
     let is_comparable = |reach: &&BackupReach| {
-        share_chain(reach.backup, newest) || reach.backup.manifest.epoch_id == newest.manifest.epoch_id
+        let continues_epoch =
+            reach.backup.manifest.epoch_id == newest.manifest.epoch_id && reach.end.time >= start_of(newest).time;
+        share_chain(reach.backup, newest) || continues_epoch
     };
     current.iter().copied().filter(is_comparable).max_by_key(|reach| reach.end.seqno)
 }

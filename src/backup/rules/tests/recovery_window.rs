@@ -188,6 +188,17 @@ fn to_end_restores_the_backup_that_reaches_furthest() {
 }
 
 #[test]
+fn backup_from_before_a_revert_of_the_disks_is_not_preferred() {
+    check_all_rows([("n9 n6", ""), ("1 b6", "1-9")], |(stored, archived)| {
+        let mut stored = backups(stored);
+        let newest = &mut stored[1].manifest;
+        (newest.sequence_number, newest.finished_at) = (20, time(20));
+        newest.chain_position.iter_mut().for_each(|point| point.time = time(20));
+        assert_eq!(BackupCoverage::new(&stored, &segments(archived)).window.unwrap().backup, "6");
+    });
+}
+
+#[test]
 fn default_target_reaches_as_far_as_the_backup_allows() {
     let (end, backup_only) = (RecoveryTarget::EndOfLogs, RecoveryTarget::Backup);
     let rows = [

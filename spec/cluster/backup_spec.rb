@@ -165,7 +165,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
   end
 
   it 'takes a correct backup soon after the system tables were optimized', :patched do
-    rows(2, 'CREATE PROCEDURE ledger.brief() DO 1; DROP PROCEDURE ledger.brief')
+    rows(2, 'CREATE DATABASE brief; CREATE PROCEDURE brief.p() DO 1; DROP DATABASE brief')
     # Setting the interval takes an Aria checkpoint, so the next one is 30 s away.
     checkpoint = 'SET GLOBAL aria_checkpoint_interval = 30'
     ["#{checkpoint}; OPTIMIZE TABLE mysql.proc, mysql.time_zone_leap_second", checkpoint].each do |statements|

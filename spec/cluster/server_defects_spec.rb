@@ -155,6 +155,16 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
     neighbor&.close
   end
 
+  it 'reads the status of Galera while another session reads it too' do
+    query = "SHOW GLOBAL STATUS WHERE variable_name IN ('wsrep_incoming_addresses', 'wsrep_gcomm_uuid')"
+    own, other = Array.new(2) { connect(writer) }
+    expected = own.query(query)
+    # The server pauses at each value, as it may on a busy machine.
+    reader = Thread.new { Array.new(300) { own.query("#{query} AND NOT SLEEP(LENGTH(variable_name) / 10000)") } }
+    other.query(query) while reader.alive?
+    expect([expected.size, reader.value.uniq]).to eq([2, [expected]])
+  end
+
   it 'gets no answer from a writer that was replaced while it was frozen' do
     application('CREATE TABLE frozen (id INT PRIMARY KEY)')
     stale = { connect(writer) => 'SELECT * FROM ledger.frozen', connect(writer) => 'DELETE FROM ledger.frozen',

@@ -105,9 +105,7 @@ The tool is already on the `PATH` and needs no configuration.
 In a Bash login shell, you can press Tab to complete commands and options.
 
 Long-running commands report their progress. Times are in UTC unless they include a time zone offset.
-
-| Command | Purpose |
-|---|---|
+Every command has `--help`.
 ";
 
 const BACKUP_OPTIONS_NOTE: &str = "
@@ -116,33 +114,37 @@ The following `backup` commands share these options, so their sections do not re
 `dump` and `unpack`.
 ";
 
-/// Returns the help text of the command `name`, without the options that it inherits from `galera-ctl backup`.
+/// Returns the help text of the command `name`, without `--help` and the options that it inherits from
+/// `galera-ctl backup`.
 fn help_without_inherited_options(name: &str) -> String {
     let mut command = Args::command();
     if name.starts_with("galera-ctl backup ") {
         let hide_if_global = |option: Arg| if option.is_global_set() { option.hide(true) } else { option };
         command = command.mut_subcommand("backup", |backup| backup.mut_args(hide_if_global));
     }
-    let help = command.try_get_matches_from(name.split(' ').chain(["--help"])).unwrap_err();
-    wrap_long_lines(&help.to_string())
+    let help = command.try_get_matches_from(name.split(' ').chain(["--help"])).unwrap_err().to_string();
+    let help_entries = [
+        "  -h, --help\n          Print help (see a summary with '-h')\n",
+        "Print this message or the help of the given subcommand(s)",
+    ];
+    let help = help_entries.iter().fold(help, |help, entry| help.replace(entry, ""));
+    let lines = help.lines().filter(|line| !line.starts_with("  -h, --help") && line.trim() != "help");
+    let help = lines.collect::<Vec<_>>().join("\n").replace("Options:\n\n", "").replace("\n\n\n", "\n\n");
+    wrap_long_lines(&help)
 }
 
 #[test]
 fn cli_reference_is_up_to_date() {
-    let (mut page, mut sections) = (REFERENCE_INTRODUCTION.to_owned(), String::new());
-    for (name, command) in visible_commands() {
+    let mut page = REFERENCE_INTRODUCTION.to_owned();
+    for (name, _) in visible_commands() {
         let help = help_without_inherited_options(&name);
         let help = help.trim_end().lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
         let heading = if name.contains(' ') { name.as_str() } else { "Global options" };
-        sections += &format!("\n## {heading}\n\n```text\n{help}\n```\n");
+        page += &format!("\n## {heading}\n\n```text\n{help}\n```\n");
         if name == "galera-ctl backup" {
-            sections += BACKUP_OPTIONS_NOTE;
-        }
-        if name.contains(' ') && !command.has_subcommands() {
-            page += &format!("| [`{name}`](#{}) | {} |\n", name.replace(' ', "-"), command.get_about().unwrap());
+            page += BACKUP_OPTIONS_NOTE;
         }
     }
-    page += &sections;
     assert_eq!(page.matches("--identity <FILE>").count(), 1, "the backup options must be printed once");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../guide/reference/cli.md");
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {

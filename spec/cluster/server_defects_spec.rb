@@ -165,6 +165,18 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
     expect([expected.size, reader.value.uniq]).to eq([2, [expected]])
   end
 
+  it 'gets one checksum for a table with a generated column, whatever was read before' do
+    padding = Array.new(8) { |n| "p#{n} INT" }.join(', ')
+    session = application("CREATE TABLE summed (id INT PRIMARY KEY, n INT, #{padding}, g VARCHAR(99) AS (n) STORED)",
+                          'INSERT INTO summed (id, n) SELECT seq, seq FROM seq_1_to_30')
+    sums = ['DO 1', 'SELECT * FROM summed', 'UPDATE summed SET n = n'].flat_map do |statement|
+      session.query(statement)
+      session.query('CHECKSUM TABLE summed')
+    end
+    on_standby = rows(standbys.first, 'SET wsrep_sync_wait = 15; DO 1; CHECKSUM TABLE ledger.summed')
+    expect(sums.uniq).to eq(on_standby)
+  end
+
   it 'gets no answer from a writer that was replaced while it was frozen' do
     application('CREATE TABLE frozen (id INT PRIMARY KEY)')
     stale = { connect(writer) => 'SELECT * FROM ledger.frozen', connect(writer) => 'DELETE FROM ledger.frozen',

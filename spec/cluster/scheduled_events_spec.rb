@@ -114,6 +114,24 @@ RSpec.describe 'scheduled events', type: :cluster do
     expect_single_runs
   end
 
+  it 'dumps the real status of each event from a member that does not run it, and from its backup' do
+    runner = enabled_on('tick').first
+    other = (lab.members - [runner]).first
+    rows(runner, <<~SQL)
+      CREATE DATABASE jobs;
+      CREATE EVENT jobs.`a``b` ON SCHEDULE EVERY 1 DAY COMMENT ' PRESERVE DISABLE ON SLAVE ' DO DO 1;
+      CREATE EVENT jobs.halted ON SCHEDULE EVERY 1 DAY ON COMPLETION PRESERVE DISABLE DO DO 1
+    SQL
+    wait('the records') { [recorded('a`b'), recorded('halted')] == %w[1 0] }
+    live = ['dump', '--member', other]
+    [live, ['backup', 'dump', take_backup(other)]].each do |command|
+      dump = expect_success(ctl(other, *command, '--database', 'jobs', limit: 200)).out
+      rows(runner, "CREATE OR REPLACE DATABASE loaded; USE loaded;\n#{dump}")
+      expect(rows(runner, "SELECT name, status, TRIM(comment) FROM mysql.event WHERE db = 'loaded' ORDER BY name"))
+        .to eq([['a`b', 'ENABLED', 'PRESERVE DISABLE ON SLAVE'], %w[halted DISABLED]])
+    end
+  end
+
   it 'resumes an event after a restore from a member that did not run it' do
     other = (lab.members - enabled_on('tick')).first
     name = take_backup(other)

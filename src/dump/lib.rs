@@ -6,6 +6,7 @@
 pub mod args;
 mod columns;
 mod definitions;
+pub mod event_status;
 mod literal;
 pub mod output;
 mod rows;

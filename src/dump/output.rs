@@ -11,6 +11,7 @@ use protocol::types::unsupported_tables::TableCountWithExamples;
 use terminal::wrap_indented;
 
 use crate::DumpSelection;
+use crate::event_status::EventStatuses;
 use crate::tables::{DumpedObject, ObjectKind};
 
 /// Makes the file to which standard output is redirected private to its owner. The shell has created it as root, so this
@@ -32,7 +33,12 @@ pub fn reserve_stdout() -> Result<File> {
 }
 
 /// Says what the user who loads a finished dump must know.
-pub fn print_notes(objects: &[DumpedObject], selection: &DumpSelection, replaced_definers: usize) {
+pub fn print_notes(
+    objects: &[DumpedObject],
+    selection: &DumpSelection,
+    events: &EventStatuses,
+    replaced_definers: usize,
+) {
     let note = |text: String| print_line!("{}", wrap_indented("", &format!("Note: {text}")));
     let versioned = objects.iter().filter(|object| object.kind == ObjectKind::VersionedTable);
     let tables = TableCountWithExamples::from_names(versioned.map(|object| format_name(&object.name)).collect());
@@ -43,6 +49,10 @@ pub fn print_notes(objects: &[DumpedObject], selection: &DumpSelection, replaced
              BINLOG REPLAY privilege. To dump only the current rows, add --skip-history."
         )),
         (_, false) => note(format!("the dump has only the current rows of these system-versioned tables: {tables}.")),
+    }
+    let unrecorded = TableCountWithExamples::from_names(events.unrecorded().map(format_name).collect());
+    if unrecorded.count > 0 {
+        note(format!("these events do not run in the cluster, and are dumped as disabled: {unrecorded}."));
     }
     if replaced_definers > 0 {
         note(format!(

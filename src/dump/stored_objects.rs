@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result};
 use host::processes::tool_process::{KillOnDropChild, ensure_tool_succeeded};
 
+use super::event_status::EventStatuses;
 use super::tables::{DumpedObject, ObjectKind};
 use super::{DumpSelection, strip_definers};
 
@@ -50,11 +51,16 @@ pub fn dump_commands(
 
 /// Runs one of [`dump_commands`], whose standard error is the file `log`. Returns the number of objects whose definer
 /// was replaced.
-pub fn write_stored_objects(command: &mut Command, log: &Path, output: &mut impl Write) -> Result<usize> {
+pub fn write_stored_objects(
+    command: &mut Command,
+    log: &Path,
+    events: &EventStatuses,
+    output: &mut impl Write,
+) -> Result<usize> {
     let mut dumper = KillOnDropChild::spawn(command.stdout(Stdio::piped()))?;
     let dump = dumper.0.stdout.take().context("could not capture the output of mariadb-dump")?;
     let replaced_definers =
-        strip_definers::copy_as_loadable(BufReader::new(dump), output).context("could not write the dump")?;
+        strip_definers::copy_as_loadable(BufReader::new(dump), output, events).context("could not write the dump")?;
     ensure_tool_succeeded("mariadb-dump", dumper.0.wait()?, log)?;
     Ok(replaced_definers)
 }

@@ -5,6 +5,8 @@
 
 use std::io::{self, BufRead, Read, Write};
 
+use crate::event_status::EventStatuses;
+
 /// Maximum number of bytes inspected at the start of a dump line. It exceeds any statement header.
 const MAX_HEADER_BYTES: u64 = 4096;
 /// Starts of the lines that define a trigger, an event or a view.
@@ -23,7 +25,11 @@ const DEFINER_KEYWORD: &[u8] = b"DEFINER=";
 const ALTER_DATABASE_PREFIX: &[u8] = b"ALTER DATABASE ";
 
 /// Copies a dump, and makes the user who loads it the definer of all objects. Returns the number of those objects.
-pub(super) fn copy_as_loadable(mut dump: impl BufRead, mut output: impl Write) -> io::Result<usize> {
+pub(super) fn copy_as_loadable(
+    mut dump: impl BufRead,
+    mut output: impl Write,
+    events: &EventStatuses,
+) -> io::Result<usize> {
     let mut replaced_definers = 0;
     let mut is_line_start = true;
     let mut follows_delimiter = false;
@@ -31,7 +37,7 @@ pub(super) fn copy_as_loadable(mut dump: impl BufRead, mut output: impl Write) -
     while dump.by_ref().take(MAX_HEADER_BYTES).read_until(b'\n', &mut chunk)? > 0 {
         if is_line_start && let Some(line) = replace_definer(&chunk, follows_delimiter) {
             replaced_definers += 1;
-            output.write_all(&line)?;
+            output.write_all(&events.replace_status(&line).unwrap_or(line))?;
         } else if is_line_start && let Some(line) = remove_database_name(&chunk) {
             output.write_all(&line)?;
         } else {
@@ -70,7 +76,7 @@ fn remove_database_name(line: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Returns the text after the quoted name with which `text` starts. In `ANSI_QUOTES` mode the quote is `"`.
-fn skip_quoted_name(text: &[u8]) -> Option<&[u8]> {
+pub(super) fn skip_quoted_name(text: &[u8]) -> Option<&[u8]> {
     let quote = *text.first().filter(|first| b"`\"".contains(first))?;
     let mut rest = text;
     // A quote within the name is doubled, which looks like a second quoted part.
@@ -86,7 +92,7 @@ mod tests {
 
     fn copy(dump: &str) -> (String, usize) {
         let mut output = Vec::new();
-        let replaced = copy_as_loadable(dump.as_bytes(), &mut output).unwrap();
+        let replaced = copy_as_loadable(dump.as_bytes(), &mut output, &EventStatuses::default()).unwrap();
         (String::from_utf8(output).unwrap(), replaced)
     }
 

@@ -16,6 +16,7 @@ use crate::context::BackupContext;
 use crate::output::{format_non_innodb_warning, print_wrapped};
 use crate::rebuild::scratch_server::ScratchServer;
 use dump::DumpSelection;
+use dump::event_status::EventStatuses;
 use dump::stored_objects::{dump_commands, write_stored_objects};
 use dump::tables::{select_objects, write_tables};
 
@@ -62,10 +63,10 @@ fn write_dump(
     // A meter would garble a dump that is shown on the same terminal.
     let meter = (!output.is_terminal()).then(|| ProgressMeter::for_activity("Writing the dump"));
     let (selected, mut output) = (selection.clone(), BufWriter::new(output));
-    let (objects, mut output) = server.with_connection(move |server| {
+    let (objects, events, mut output) = server.with_connection(move |server| {
         let objects = select_objects(server, &selected).context("cannot dump from the data at this recovery target")?;
         write_tables(server, &objects, selected.with_history, &mut output)?;
-        Ok((objects, output))
+        Ok((objects, EventStatuses::read(server, &selected)?, output))
     })?;
     let (log, log_path) = context.create_tool_log("mariadb-dump")?;
     let mut commands = dump_commands(selection, &objects, || {
@@ -73,10 +74,11 @@ fn write_dump(
         command.stderr(log.try_clone()?);
         Ok(command)
     })?;
+    let statuses = events.clone();
     let replaced_definers: usize = server.run_with_stall_and_disk_watchdog("the dump", move || {
-        commands.iter_mut().map(|command| write_stored_objects(command, &log_path, &mut output)).sum()
+        commands.iter_mut().map(|command| write_stored_objects(command, &log_path, &statuses, &mut output)).sum()
     })?;
     drop(meter);
-    print_notes(&objects, selection, replaced_definers);
+    print_notes(&objects, selection, &events, replaced_definers);
     Ok(())
 }

@@ -6,6 +6,7 @@ use std::sync::mpsc::channel;
 
 use ::dump::DumpSelection;
 use ::dump::args::SelectionArgs;
+use ::dump::event_status::EventStatuses;
 use ::dump::output::{print_notes, reserve_stdout};
 use ::dump::snapshot::{SCHEMA_CHANGED, begin_snapshot, end_session_when_aborted, end_snapshot};
 use ::dump::stored_objects::{dump_commands, write_stored_objects};
@@ -100,6 +101,7 @@ fn write_dump(
 ) -> Result<()> {
     let objects = begin_snapshot(server, selection)?;
     write_tables(server, &objects, selection.with_history, output)?;
+    let events = EventStatuses::read(server, selection)?;
     let log = tempfile::NamedTempFile::new_in(&config.paths.run_dir).context("could not create a log file")?;
     let mut commands = dump_commands(selection, &objects, || {
         let mut command = external_command(config.mariadb.install_program.with_file_name("mariadb-dump"));
@@ -108,9 +110,9 @@ fn write_dump(
         Ok(command)
     })?;
     let replaced_definers =
-        commands.iter_mut().map(|it| write_stored_objects(it, log.path(), output)).sum::<Result<_>>()?;
+        commands.iter_mut().map(|it| write_stored_objects(it, log.path(), &events, output)).sum::<Result<_>>()?;
     end_snapshot(server)?;
     output.flush().context("could not write the dump")?;
-    print_notes(&objects, selection, replaced_definers);
+    print_notes(&objects, selection, &events, replaced_definers);
     Ok(())
 }

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative '../../ci/lab.d/connection'
 require_relative 'support/backup_helpers'
 
 RSpec.describe 'scheduled events', type: :cluster do

@@ -169,7 +169,8 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
     wait('the first backup', 180) { backup_status(0)['backups']&.any? }
     name = take_backup_on('mysql/0')
     write(0, 'before the stop')
-    wait_archived(after: name)
+    # On 0.9.0, failed DDL can leave the members with different GTIDs.
+    wait('the write to be archived') { backup(0, 'transactions', name).out.include?('INSERT ledger.entries') }
     lab.stop
     # The grants of the former role must end with it.
     reassigned = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => Chaos::PASSWORD }

@@ -166,6 +166,7 @@ RSpec.describe 'what an application reads on the patched servers', :gate, :patch
   end
 
   it 'gets one checksum for a table with a generated column, whatever was read before' do
+    # These columns move the generated column's NULL bit into the second byte of the row.
     padding = Array.new(8) { |n| "p#{n} INT" }.join(', ')
     session = application("CREATE TABLE summed (id INT PRIMARY KEY, n INT, #{padding}, g VARCHAR(99) AS (n) STORED)",
                           'INSERT INTO summed (id, n) SELECT seq, seq FROM seq_1_to_30')

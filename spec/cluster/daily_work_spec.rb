@@ -265,6 +265,14 @@ RSpec.describe "an operator's daily work", type: :cluster do
     expect(done('access', 'list')).to include('no temporary accounts')
   end
 
+  it 'names the events that it dumps as disabled, because the event scheduler is off', :gate do
+    done('sql', '-e', 'CREATE DATABASE jobs; CREATE EVENT jobs.nightly ON SCHEDULE EVERY 1 DAY DO DO 1')
+    expect(dana('dump', '--database', 'jobs'))
+      .to have_attributes(ok?: true, err: /dumped\s+as\s+disabled:.*nightly/m, out: /`nightly` .* DISABLE ON SLAVE/)
+  ensure
+    rows(writer, 'DROP DATABASE IF EXISTS jobs')
+  end
+
   context 'with a large table' do
     before do
       rows(writer, 'CREATE TABLE IF NOT EXISTS ledger.archive (id INT PRIMARY KEY, ratio FLOAT, text TEXT); ' \

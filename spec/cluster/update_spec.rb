@@ -179,7 +179,9 @@ RSpec.describe 'an update of the release', :update, type: :cluster do
     wait_healthy
     wait_post_sync_done
     expect_healthy_on(new, new, new)
+    write(0, 'after the stop')
     expect_nothing_lost
+    expect(lab.members.map { |member| gtid(member) }.uniq).to match([/\A0-\d+-\d{16}\z/])
     expect(rows(1, 'SET wsrep_sync_wait = 1; SHOW GRANTS FOR chaos').join.scan(/ ON `(\w+)`/).flatten).to eq(['ledger'])
 
     expected = ledger.dup

@@ -18,7 +18,7 @@ RSpec.describe 'Alert rules, Grafana dashboard and scrape configuration', type: 
   def selectors(text) = text.scan(/(?<![\w:])((?:mariadb_galera|mysql|process|haproxy)_\w+)(\{[^}]*\})?/)
 
   it 'use only metrics that the reference lists, and recording rules that exist' do
-    exported = read('src/guide/reference/metrics.md').scan(/^\| `(\w+)` \|/).flatten
+    exported = read('src/guide/reference/metrics.md').scan(/^\| `(\w+)[`{]/).flatten
     variables = dashboard['templating']['list'].map { |variable| variable['query'] }
     expect(selectors([expressions, *queries, *variables].join("\n")).map(&:first).uniq - exported).to eq([])
     expect(expressions.scan(/\w+:\w+:\w+/).uniq).to match_array(rules.filter_map { |rule| rule['record'] })

@@ -1,5 +1,5 @@
 # The meaning of each log event, by section of src/guide/reference/log-events.md. spec/jobs/log_events_spec.rb takes the
-# levels and fields from the source code. If the code chooses the level at run time, the text must say how.
+# levels from the source code. If the code chooses the level at run time, the text must say how.
 All programs:
   PROGRAM.already_running: The program was started while another copy was running. The new copy exits.
   PROGRAM.failed: The program is exiting because of an error.

@@ -59,20 +59,24 @@ class PropertyReference
     "#{heading}\n\n#{facts.compact.map { |label, text| "- **#{label}:** #{text}" }.join("\n")}\n\n#{description}"
   end
 
-  def accepted_values(form) = form[:item] ? "a list; each item is #{form[:item][:expected]}" : form[:expected]
+  # properties.md lists the units.
+  def accepted_values(form)
+    text = form[:item] ? "a list; each item is #{form[:item][:expected]}" : form[:expected]
+    text.sub(/ with (a unit \(.*?\)|the unit K, M, G or T)/, '')
+  end
 
   def default(definition, form)
     return "`#{flow_yaml(definition['default'])}`" if definition.key?('default')
 
-    form[:test].call(nil) ? 'not set' : 'none; this property is required'
+    'none; this property is required' unless form[:test].call(nil)
   end
 
-  # Returns nil if the example would only repeat the default or one of the listed values.
+  # Returns nil if the example would only repeat the default or one of the listed values, or name a variable.
   def example(definition, form)
     return "`#{flow_yaml(definition['example'])}`" if definition.key?('example')
 
     is_listed = form[:expected].split(/, | or /).include?(form[:example])
-    return if is_listed || YAML.safe_load(form[:example]) == definition['default']
+    return if is_listed || form[:example].start_with?('((') || YAML.safe_load(form[:example]) == definition['default']
 
     "`#{form[:example]}`"
   end

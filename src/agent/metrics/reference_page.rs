@@ -12,7 +12,8 @@ const INTRODUCTION: &str = "\
 
 Agents, arbitrators and proxies serve these metrics at `/metrics`.
 [Set up Prometheus](../how-to/monitor/prometheus.md) shows how to scrape them.
-If the value of a metric is unknown, the metric is omitted. Every metric has these labels:
+A metric whose value is unknown is omitted. Those that end in `_total` are counters, `mysql_global_status_*`
+are untyped, and the rest are gauges. Besides the labels in braces, every metric has these:
 
 | Label | Value |
 |---|---|
@@ -39,8 +40,10 @@ Each proxy exports these metrics on its statistics port, if `stats.password` is 
 The `server` label identifies a database member, such as `mysql/1`.";
 
 fn table_row(name: &str, kind: &str, labels: &[&str], help: &str) -> String {
-    let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
-    format!("| `{name}` | {kind} | {} | {help} |\n", labels.join(", "))
+    assert_eq!(kind == "counter", name.ends_with("_total"), "{name}");
+    assert_eq!(kind == "untyped", name.starts_with("mysql_global_status_"), "{name}");
+    let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
+    format!("| `{name}{labels}` | {help} |\n")
 }
 
 fn catalog_rows(metrics: &[Metric]) -> String {
@@ -74,9 +77,8 @@ fn metrics_reference_is_current() {
         ("Arbitrator", ARBITRATOR_INTRODUCTION, catalog_rows(catalog::ARBITRATOR_METRICS)),
         ("Proxy", PROXY_INTRODUCTION, proxy_rows(&proxy_template)),
     ];
-    let sections = sections.map(|(title, text, rows)| {
-        format!("\n## {title}\n\n{text}\n\n| Metric | Type | Other labels | Description |\n|---|---|---|---|\n{rows}")
-    });
+    let sections = sections
+        .map(|(title, text, rows)| format!("\n## {title}\n\n{text}\n\n| Metric | Description |\n|---|---|\n{rows}"));
     let (page, path) = (format!("{INTRODUCTION}{}", sections.concat()), root.join("src/guide/reference/metrics.md"));
     if std::env::var_os("GOLDEN").is_some() {
         fs::write(&path, &page).unwrap();

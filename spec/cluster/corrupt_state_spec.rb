@@ -35,15 +35,10 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   # Kills the members while they copy rows for an ALTER TABLE. Galera keeps grastate.dat zeroed during DDL.
   def kill_during_ddl(instances)
     rows(0, 'CREATE OR REPLACE TABLE ledger.slow (a INT PRIMARY KEY, b CHAR(20))')
-    rows(0, "INSERT INTO ledger.slow SELECT seq, 'x' FROM ledger.seq_1_to_50000")
-    # The new column gets the same value everywhere, but on these members the copy would take more than ten minutes.
-    hashed_bytes = "IF(FIND_IN_SET(@@wsrep_node_name, '#{instances.join(',').tr('/', '-')}'), 15000000, 1)"
-    alter = Thread.new do
-      lab.sql(0,
-              "ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, #{hashed_bytes}), 512))), " \
-              'ALGORITHM=COPY',
-              limit: 120)
-    end
+    rows(0, "INSERT INTO ledger.slow SELECT seq, 'x' FROM ledger.seq_1_to_3000")
+    # The check costs each member about ten seconds of CPU time.
+    slow_alter = "ALTER TABLE ledger.slow ADD CHECK (SHA2(REPEAT(b, 1000000), 512) <> ''), ALGORITHM = COPY"
+    alter = Thread.new { lab.sql(0, slow_alter, limit: 120) }
     wait('the copy to begin') do
       instances.all? { |i| lab.persistent_client(i).query('SHOW PROCESSLIST').join.include?('copy to tmp table') }
     end

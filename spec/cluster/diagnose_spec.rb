@@ -120,7 +120,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)
     expect(document.keys)
-      .to match_array(%w[schema at observer cluster exit_code overview diagnosis most_advanced connectivity members])
+      .to match_array(%w[schema at observer cluster deployment exit_code overview diagnosis most_advanced connectivity
+                         members])
     expect(document.values_at('schema', 'observer', 'exit_code')).to eq([1, 'mysql/2', 0])
     expect(document['connectivity'].size).to eq(6)
   end

@@ -5,12 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, PipeWriter, Read, Write};
+use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::signal::Signal;
 
 use crate::log;
@@ -19,7 +21,7 @@ use crate::processes::child_command::own_program_command;
 
 /// The first argument with which the multi-call executable runs [`watch_parent`].
 pub const SUBCOMMAND: &str = "watchdog";
-const TICK: Duration = Duration::from_secs(1);
+const TICK_MILLIS: u16 = 1000;
 
 /// Each heartbeat is a line with the loop's name and its timeout in seconds.
 static PIPE: OnceLock<PipeWriter> = OnceLock::new();
@@ -80,7 +82,8 @@ pub fn watch_parent(instance: &str) -> Result<()> {
             log::error("watchdog.killed", &[("pid", &daemon.pid), ("thread", &name)]);
             return result;
         }
-        std::thread::sleep(TICK);
+        // Without requested events, only the daemon's exit ends the wait early.
+        poll(&mut [PollFd::new(std::io::stdin().as_fd(), PollFlags::empty())], TICK_MILLIS)?;
     }
 }
 

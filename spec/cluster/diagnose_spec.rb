@@ -257,11 +257,14 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   # Covers: S9, S14
-  it 'reports a member under a global read lock as desynced, without blocking the others' do
+  it 'reports a member under a global read lock as desynced, and as behind after one commit' do
     in_session(2, 'FLUSH TABLES WITH READ LOCK') do
       wait('the lock') { wsrep(2, 'desync_count') == '1' }
-      write_many(0, 50)
-      wait('the receive queue to grow') { wsrep(2, 'local_recv_queue').to_i > 20 }
+      rows(0, 'INSERT INTO x.t VALUES ()')
+      wait('the check for readers to fail', 15) { http(2, '/?current', auth: false) == [503, 'behind'] }
+      # These writes pass the appliers and the limit of flow control.
+      rows(0, 'INSERT INTO x.t VALUES ();' * 300)
+      expect(wsrep(2, 'local_recv_queue').to_i).to be > 100
       status, text, codes = wait_diagnosis('Degraded')
       expect([status, codes['mysql/2'], text]).to match([10, 'Donor', a_string_matching(/FLUSH TABLES WITH READ LOCK/)])
     end

@@ -1,4 +1,4 @@
-//! Causal reads (`wsrep_sync_wait`) for the catch-up check that a member must pass before it becomes the writer.
+//! Causal reads (`wsrep_sync_wait`) for the catch-up check of the next writer, and of a desynced member with readers.
 //!
 //! Concurrent requests share one read. However many arrive, a lagging server has only one waiting session.
 

@@ -90,7 +90,7 @@ metrics! {
         "ID of the current Galera view (wsrep_cluster_conf_id). The ID increases whenever the cluster membership \
          changes.";
     RECEIVE_QUEUE = gauge "mariadb_galera_receive_queue" []
-        "Number of write sets that this member has received but not yet applied.";
+        "Number of write sets that this member has received, and that no applier has taken yet.";
     FLOW_CONTROL_ACTIVE = gauge "mariadb_galera_flow_control_active" []
         "1 if flow control is pausing replication, otherwise 0.";
     FLOW_CONTROL_REQUESTED = gauge "mariadb_galera_flow_control_requested" []

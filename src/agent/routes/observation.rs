@@ -27,15 +27,15 @@ pub(crate) async fn handle_health(
         connection.mark_authenticated();
     }
     let identity = [(routes::INSTANCE_ID_HEADER, agent.instance_id.as_str())];
-    if query.as_deref() == Some(routes::QUERY_APPLIED)
-        && let Err(code) = agent.check_caught_up().await
-    {
+    let must_be_caught_up = match query.as_deref() {
+        Some(routes::QUERY_APPLIED) => true,
+        Some(routes::QUERY_CURRENT) => serves_without_flow_control(&agent),
+        _ => false,
+    };
+    if must_be_caught_up && let Err(code) = agent.check_caught_up().await {
         return (StatusCode::SERVICE_UNAVAILABLE, identity, code).into_response();
     }
-    let health = match agent.latest_snapshot().filter(|_| query.as_deref() == Some(routes::QUERY_CURRENT)) {
-        Some(snapshot) => agent.health().unhealthy_if_lagging(snapshot.observation.wsrep.as_ref()),
-        None => agent.health(),
-    };
+    let health = agent.health();
     let status = if health.healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if !agent.credentials.matches_headers(&headers) {
         return (status, identity, health.state.code()).into_response();
@@ -47,6 +47,13 @@ pub(crate) async fn handle_health(
         format!("{health}; maintenance is on")
     };
     (status, identity, message).into_response()
+}
+
+/// Flow control bounds the lag of Synced members only. A donor, or a member under a global read lock, can fall
+/// arbitrarily far behind, and its receive queue omits the write set that each applier holds.
+fn serves_without_flow_control(agent: &AgentState) -> bool {
+    let wsrep_is_synced = agent.latest_snapshot().and_then(|it| Some(it.observation.wsrep.as_ref()?.is_synced()));
+    agent.health().healthy && wsrep_is_synced == Some(false)
 }
 
 pub(crate) async fn handle_observation(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {

@@ -52,9 +52,6 @@ pub enum HealthState {
     Joined,
     /// The member is donating a state transfer, or was desynced manually.
     Donor,
-    /// The member is not Synced and has this many transactions in its receive queue. Only the health check for readers
-    /// reports this.
-    ApplyLag(u64),
     /// Galera's local state is Initialized. Holds `wsrep_local_state_comment`.
     Initialized(String),
     /// `wsrep_ready` is OFF.
@@ -115,7 +112,6 @@ impl HealthState {
             HealthState::NonPrimary(_) => "non-primary",
             HealthState::Joined => "joined",
             HealthState::Donor => "not synced",
-            HealthState::ApplyLag(_) => "behind",
             HealthState::Initialized(_) => "initialized",
             HealthState::NotReady => "not-ready",
             HealthState::NilStateUuid => "nil-state-uuid",
@@ -165,9 +161,6 @@ impl fmt::Display for HealthState {
             HealthState::Joining => "this member is receiving a state transfer",
             HealthState::Joined => "this member has completed its state transfer and is catching up",
             HealthState::Donor => "this member is a donor, or was desynced manually",
-            HealthState::ApplyLag(queue) => {
-                return write!(f, "this member is not Synced, and has {queue} transactions to apply");
-            }
             HealthState::Initialized(comment) => return write!(f, "Galera reports state {comment}"),
             HealthState::NotReady => "wsrep_ready is OFF: statements are refused",
             HealthState::NilStateUuid => {
@@ -209,15 +202,6 @@ impl MemberHealth {
     pub fn with_donor_grace(self, previous: Option<&MemberHealth>) -> MemberHealth {
         let was_serving = previous.is_some_and(|previous| previous.healthy);
         MemberHealth { healthy: self.healthy || was_serving && self.state == HealthState::Joined, ..self }
-    }
-
-    /// Marks a member unhealthy for readers if it is not Synced and has transactions in its receive queue.
-    ///
-    /// Flow control bounds the lag of Synced members only. A donor, or a member under a global read lock, can fall
-    /// arbitrarily far behind.
-    pub fn unhealthy_if_lagging(self, wsrep: Option<&WsrepStatus>) -> MemberHealth {
-        let behind = wsrep.filter(|w| self.healthy && !w.is_synced() && w.local_recv_queue > 0);
-        behind.map_or(self, |w| MemberHealth { healthy: false, state: HealthState::ApplyLag(w.local_recv_queue) })
     }
 
     /// Fails the check while a member with a better data rank is serving. The serving member with the best rank
@@ -407,25 +391,6 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-
-    #[test]
-    fn lagging_unsynced_member_is_unhealthy_for_readers() {
-        let rows = [
-            (WsrepLocalState::Synced, 9, (true, "synced")),
-            (WsrepLocalState::Donor, 0, (true, "synced")),
-            (WsrepLocalState::Donor, 1, (false, "behind")),
-            (WsrepLocalState::Joining, 1, (false, "joining")),
-        ];
-        table_test::check_all_rows(rows, |(state, queue, expected)| {
-            let o = primary_member(0, 9, &[0, 1])
-                .with_wsrep_state(WsrepClusterStatus::Primary, state)
-                .with_wsrep(|w| w.local_recv_queue = queue);
-            let actual =
-                evaluate_health(&o, HealthPolicy { available_when_donor: true, available_when_read_only: false })
-                    .unhealthy_if_lagging(o.wsrep.as_ref());
-            assert_eq!((actual.healthy, actual.state.code()), expected, "{state:?}, {queue}");
-        });
-    }
 
     #[test]
     fn differing_member_is_unhealthy_unless_it_is_the_writer_or_the_best() {

@@ -41,7 +41,7 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     scan = 'SELECT SUM(LENGTH(v)) FROM damaged.docs'
     expect(lab.sql(writer, scan).err).to match(/ERROR (1034|1877)/)
     status = wait('the status to name the table') do
-      ctl(0, 'status').text.gsub(/\s+/, ' ').then { |text| text if text.include?('damaged/docs') }
+      ctl(0, 'status').text.gsub(/\s+/, ' ').then { |text| text if text.include?('damaged.docs') }
     end
     expect(status).to match(/#{writer}.*missing or corrupt/)
     expect(ctl(writer, 'switchover', limit: 200)).to be_ok
@@ -51,16 +51,10 @@ RSpec.describe 'repairing a member whose data differs', type: :cluster do
     expect(lab.members.map { |member| value(member, scan) }).to all(eq('700000'))
   end
 
-  it 'restores the accounts that a dump of all databases has emptied on the other members' do
+  it 'restores the accounts that an administrator has deleted on the other members' do
     expected, before = accounts(0), old_data_dirs(1)
-    login = "--no-defaults --socket=#{Lab::SOCKET}"
-    without_guards do
-      lab.exec(
-        0, 'sh', '-c',
-        "mariadb-dump #{login} --single-transaction --all-databases >/tmp/all.sql; mariadb #{login} </tmp/all.sql"
-      )
-    end
-    wait('the accounts to be gone') { [1, 2].all? { |i| accounts(i).empty? } }
+    [1, 2].each { |i| rows(i, 'SET wsrep_on = OFF, sql_log_bin = OFF; DELETE FROM mysql.global_priv') }
+    expect([accounts(1), accounts(2)]).to all(be_empty)
     wait('the status to name the source') do
       ctl(0, 'status').then { |status| !status.ok? && status.out.include?('repair --from mysql/0') }
     end

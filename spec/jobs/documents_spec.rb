@@ -196,6 +196,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     end
     expect(sections).to match_array(%w[ClusterCode MemberCode WarningCode].flat_map(&codes).uniq - %w[Healthy MemberOk])
     health_codes = read('src/protocol/rules/health.rs')[/fn code\(.*?^    \}/m].scan(/=> "(.*)"/).flatten
+    health_codes |= read('src/agent/state/mod.rs')[/fn check_caught_up\(.*?^    \}/m].scan(/Err\("(.*?)"\)/).flatten
     expect(first_column[read('src/guide/reference/http-api.md')[/^### Health codes.*?^## /m]])
       .to match_array(health_codes)
   end

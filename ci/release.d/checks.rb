@@ -25,9 +25,10 @@ module Release
   end
   with_build = 'source ci/setup.d/build.sh; set_up_and_build test; export LAB_TIMEOUT_FACTOR=3'
   # Fixed seeds make the row repeatable, and these draw every kind of fault. Use ci/chaos to try new ones.
-  CHAOS_SEEDS = { 'operations' => 57_000..57_029, 'transactions' => 101..120, 'stalls' => 6..20, 'stale-node' => 1..15,
-                  'votes' => 1..30, 'switchovers' => 50_000..50_009, 'backups' => 41_000..41_009,
-                  'appliers' => 1..10, 'shortages' => 1..40 }.freeze
+  CHAOS_SEEDS = { 'operations' => 1_010_000..1_010_029, 'transactions' => 1_020_010..1_020_029,
+                  'stalls' => 1_030_090..1_030_104, 'stale-node' => 1_040_000..1_040_014,
+                  'votes' => 1_050_000..1_050_029, 'switchovers' => 50_000..50_009, 'backups' => 41_000..41_009,
+                  'appliers' => 1_080_000..1_080_009, 'shortages' => 1_090_000..1_090_039 }.freeze
   chaos_parts = CHAOS_SEEDS.flat_map { |kind, seeds| seeds.each_slice(5).map { |part| [kind, part] } }
   chaos = chaos_parts.each_with_index.map do |(kind, seeds), index|
     command = "ci/chaos #{seeds.size} --seed #{seeds.first} --lab chaos#{index} --within 180"

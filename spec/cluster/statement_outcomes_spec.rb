@@ -57,6 +57,18 @@ RSpec.describe 'the outcome of a statement', :gate, :patched do
       expect(saved.grep(/hunter2/)).to be_empty
     end
 
+    { "old_mode = ''" => 'CREATE TABLE u (id INT PRIMARY KEY) CHARSET utf8 --> refused the name utf8',
+      "note_verbosity = ''" => 'ALTER TABLE t DROP IF EXISTS missing, ADD UNIQUE (v) --> 1062',
+      'max_error_count = 1' => 'ALTER TABLE t DROP IF EXISTS missing, ADD UNIQUE (v) --> 1062' }.each do |setting, ddl|
+      it "is the same on all members after each has set the global #{setting}" do
+        ['CREATE TABLE t (id INT PRIMARY KEY, v INT)', 'INSERT INTO t VALUES (1, 0), (2, 0)'].each { |line| play(line) }
+        @servers.members.each { |member| member.query("SET GLOBAL #{setting}") }
+        ["other> #{ddl}", 'INSERT INTO t VALUES (3, 0)'].each { |line| play(line) }
+      ensure
+        @servers.members.each { |member| member.query("SET GLOBAL #{setting[/\w+/]} = DEFAULT") }
+      end
+    end
+
     it 'logs the creator of a role, who must get it in a replay too' do
       ['admin> CREATE ROLE first', 'admin> CREATE ROLE `sec ond` ; -- a comment',
        'admin> /*!100000 CREATE ROLE third */', 'admin> CREATE ROLE fourth WITH ADMIN first'].each { |line| play(line) }

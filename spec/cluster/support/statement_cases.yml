@@ -131,6 +131,12 @@ optional primary keys:
     COMMIT
     SET sql_mode = 'STRICT_ALL_TABLES'
     CREATE INDEX i ON t (v) --> 1292
+  a virtual column that differs between sessions, without a primary key: |
+    CREATE TABLE t (at TIMESTAMP NOT NULL, day DATE AS (NULLIF(DATE(at), '2027-01-10')), hour INT AS (HOUR(at)))
+    SET time_zone = '+09:00'
+    INSERT INTO t (at) VALUES ('2027-01-10 03:00'), ('2027-01-12 03:00'), ('2027-01-14 03:00')
+    UPDATE t SET at = '2027-01-11 03:00' WHERE day IS NULL
+    DELETE FROM t WHERE day = '2027-01-12'
   a spatial index without a primary key: |
     CREATE TABLE t (p POINT NOT NULL, SPATIAL KEY (p))
     INSERT INTO t VALUES (POINT(1, 1)), (POINT(2, 2))
@@ -387,6 +393,50 @@ the default guard settings:
     CREATE TABLE c LIKE b
     INSERT INTO c VALUES ('a', 1, 1), ('a', 2, 2)
     UPDATE c SET n = 3 WHERE y = 2
+  a stored column that depends on the time zone: |
+    CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED UNIQUE)
+    SET time_zone = '+09:00'
+    INSERT INTO t (id, at) VALUES (1, '2027-01-09 12:00'), (2, '2027-01-10 03:00')
+    UPDATE t SET at = '2027-01-12 03:00' WHERE id = 1
+    DELETE FROM t WHERE id = 2
+  a stored column that depends on the time zone, beside a hash index: |
+    CREATE TABLE t (id INT PRIMARY KEY, url TEXT, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED UNIQUE, UNIQUE (url, at))
+    SET time_zone = '+09:00'
+    INSERT INTO t (id, url, at) VALUES (1, 'a', '2027-01-09 12:00'), (2, 'b', '2027-01-10 03:00')
+    UPDATE t SET at = '2027-01-12 03:00', url = 'c' WHERE id = 1
+    REPLACE INTO t (id, url, at) VALUES (2, 'd', '2027-01-14 03:00')
+    INSERT INTO t (id, url, at) VALUES (3, 'd', '2027-01-14 03:00') --> 1062
+    DELETE FROM t WHERE id = 1
+  an indexed virtual column that depends on the time zone: |
+    CREATE TABLE parent (id INT PRIMARY KEY)
+    CREATE TABLE t (id INT PRIMARY KEY, p INT, at TIMESTAMP NULL, local DATETIME AS (at), day DATE AS (DATE(local)) UNIQUE, FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE)
+    INSERT INTO parent VALUES (1)
+    INSERT INTO t (id, p, at) VALUES (1, 1, '2027-01-09 18:00')
+    SET time_zone = '+09:00'
+    INSERT INTO t (id) VALUES (2) --> refused 'test.t' in this session's time zone
+    DELETE FROM t --> refused 'test.t' in this session's time zone
+    UPDATE t SET at = '2027-01-12 03:00' --> refused 'test.t' in this session's time zone
+    DELETE FROM parent --> refused 'test.t' in this session's time zone
+    CREATE TABLE seen (id INT PRIMARY KEY, n INT)
+    INSERT INTO seen VALUES (1, 0)
+    UPDATE seen JOIN t USING (id) SET n = 1
+    DELETE seen FROM seen JOIN t USING (id)
+    CREATE TRIGGER copy AFTER INSERT ON seen FOR EACH ROW UPDATE t SET at = NULL
+    INSERT INTO seen VALUES (2, 0) --> refused 'test.t' in this session's time zone
+    SET time_zone = '+00:00'
+    DELETE FROM parent
+    INSERT INTO t (id, at) VALUES (3, '2027-01-09 18:00')
+    ALTER TABLE t DROP day, ADD day DATE AS (DATE(at)) STORED UNIQUE
+    SET time_zone = '+09:00'
+    DELETE FROM t
+  an indexed virtual column that reads a TIMESTAMP in any zone: |
+    CREATE TABLE t (id INT PRIMARY KEY, gone TIMESTAMP NULL, live INT AS (IF(gone IS NULL AND id > 0, 1, NULL)) UNIQUE, second INT AS (UNIX_TIMESTAMP(gone)) UNIQUE, day DATE AS (DATE(gone)))
+    SET time_zone = '+09:00'
+    INSERT INTO t (id) VALUES (1)
+    UPDATE t SET gone = '2027-01-10 03:00'
+    INSERT INTO t (id) VALUES (2)
+    DELETE FROM t WHERE id = 1
+    INSERT INTO t (id, gone) VALUES (3, '2027-01-10 03:00')
   the GTID counter: |
     SET wsrep_gtid_seq_no = 18446744073709551615 --> 1227
   keys that do not serve as the primary key: |

@@ -710,6 +710,21 @@ refused-rename:
     CREATE TABLE items (id INT PRIMARY KEY, order_id INT REFERENCES orders (id))
     ALTER TABLE items RENAME TO positions, ADD token CHAR(36) DEFAULT (UUID())
 
+refused-time-zone:
+  builds: [shipped-10.11, shipped-11.8]
+  patterns:
+  - {kind: error, detail: 'writer: error 4165 [^\n]*an indexed virtual column depends on the zone'}
+  cases:
+  - |
+    CREATE TABLE visits (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)), KEY (day))
+    SET time_zone = '+09:00'
+    INSERT INTO visits (id, at) VALUES (1, '2027-01-10 03:00')
+  instead:
+  - |
+    CREATE TABLE visits (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED, KEY (day))
+    SET time_zone = '+09:00'
+    INSERT INTO visits (id, at) VALUES (1, '2027-01-10 03:00')
+
 refused-utf8:
   builds: [shipped-10.11, shipped-11.8]
   patterns:

@@ -98,6 +98,36 @@ RSpec.describe 'reads while replication is blocked', type: :cluster do
       wait_healthy
     end
 
+    # Locks a table on the members, and commits too few writes for flow control. Returns the last note.
+    def write_behind_readers_locks(members)
+      rows(writer, 'CREATE OR REPLACE TABLE ledger.locked (id INT PRIMARY KEY)')
+      lock = ['SET wsrep_sync_wait = 1', 'SELECT * FROM ledger.locked', 'LOCK TABLES ledger.locked READ']
+      members.each { |member| connect(member).query(*lock) }
+      note = SecureRandom.hex(6)
+      connect('proxy/0').query('INSERT INTO ledger.locked VALUES (1)', "INSERT INTO ledger.entries VALUES ('#{note}')")
+      note
+    end
+
+    it "ends a reader's table lock that freezes a standby, although writes continue" do
+      standby = standbys.first
+      agent_log = Lab::LogTail.new(lab.vm(standby), Lab::LogTail::AGENT)
+      note = write_behind_readers_locks([standby])
+      wait('the standby to apply the write') do
+        value(standby, "SELECT COUNT(*) FROM ledger.entries WHERE note = '#{note}'") == '1'
+      end
+      expect(agent_log.read.scan(/stall\.\w+/)).to eq(['stall.sessions_ended'])
+    end
+
+    it 'fails over although a reader locks a table on each standby', :gate do
+      note = write_behind_readers_locks(standbys)
+      lab.kill(writer, 'KILL')
+      wait('a writer', 30) { served_by('proxy/0') }
+      expect(connect('proxy/0').query("SELECT COUNT(*) FROM ledger.entries WHERE note = '#{note}'")).to eq([['1']])
+    ensure
+      @sessions.each(&:close)
+      wait_healthy
+    end
+
     include_examples 'a long dump through the reader port'
   end
 

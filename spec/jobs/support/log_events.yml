@@ -146,7 +146,7 @@ Agent:
   stall.ended: A removed member can apply writes again, and reconnects.
   stall.removed: This member left the cluster because it blocked writes.
   stall.server_killed: The agent killed a blocked `mariadbd` that could not be cut off, that stayed blocked afterwards, or whose temporary tables had filled the disk.
-  stall.sessions_ended: A lock on this standby has stopped all writes, so the agent ends the application sessions.
+  stall.sessions_ended: A lock keeps this standby from applying writes, so the agent ends the application sessions.
   stall.step_failed: The agent could not measure, unblock or reconnect the server.
   watchdog.killed: The agent or `galera-proxy` had hung, and was killed. monit restarts it, and `mariadbd` or HAProxy keeps running. If this repeats, check the VM's CPU and swap.
   writer.resumed: The writer accepts application writes again.

@@ -226,7 +226,12 @@ fn readers_of_a_blocked_standby_are_disconnected_once_before_it_leaves() {
         (locked.clone(), TIMEOUT, vec![(5, EndReaderSessions), (15, CheckRemoval)], "a dump"),
         (locked.clone(), None, vec![], "turned off"),
         (StallSample { is_standby: false, ..locked.clone() }, TIMEOUT, vec![(15, CheckRemoval)], "the writer"),
-        (StallSample { wsrep: synced(0).wsrep, ..locked }, TIMEOUT, vec![(15, CheckRemoval)], "writes continue"),
+        (
+            StallSample { wsrep: synced(0).wsrep, ..locked },
+            TIMEOUT,
+            vec![(5, EndReaderSessions), (15, CheckRemoval)],
+            "too few writes for flow control",
+        ),
     ];
     check_all_rows(rows, |(sample, timeout, expected, case)| {
         let mut tracker = StallTracker::new(timeout);

@@ -45,7 +45,7 @@ pub struct StallSample {
 pub enum StallDecision {
     /// Publish the stall, poll the peers, and pass the result of [`super::check_removal`] to the tracker.
     CheckRemoval,
-    /// End the application sessions of a standby, one of which probably holds the lock that stops all writes.
+    /// End the application sessions of a standby, one of which probably holds the lock that its appliers wait for.
     EndReaderSessions,
     /// Cut the Galera connections of a member that has lost quorum. The stall is already published as removed.
     StayOut,
@@ -173,8 +173,8 @@ impl StallTracker {
             stall.removal = Removal::Refused(RemovalRefused::Disabled);
             return None;
         };
-        let stops_writes = sample.wsrep.as_ref().is_some_and(|wsrep| wsrep.flow_control_requested);
-        let may_blame_reader = sample.is_standby && stops_writes && matches!(stall.cause, StallCause::Lock(_));
+        // Even without flow control, the lock freezes what all its readers see, and keeps it from taking over.
+        let may_blame_reader = sample.is_standby && matches!(stall.cause, StallCause::Lock(_));
         if may_blame_reader && !stall.has_ended_sessions && now >= stall.progressed_at + STALL_PUBLISH_DELAY {
             stall.has_ended_sessions = true;
             return Some(StallDecision::EndReaderSessions);

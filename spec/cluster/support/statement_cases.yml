@@ -17,6 +17,22 @@ optional primary keys:
     CREATE PROCEDURE once() BEGIN EXECUTE IMMEDIATE 'DROP PROCEDURE once'; DO 1; END
     CALL once()
     CALL once() --> 1305
+  a block that starts with an OPTIMIZE that is not replicated: |
+    CREATE TABLE t (id INT PRIMARY KEY)
+    CREATE TEMPORARY TABLE scratch (id INT PRIMARY KEY)
+    BEGIN NOT ATOMIC OPTIMIZE LOCAL TABLE t; INSERT INTO t VALUES (1); END
+    BEGIN NOT ATOMIC OPTIMIZE TABLE scratch; INSERT INTO t VALUES (2); END
+    CREATE FUNCTION added(n INT) RETURNS INT DETERMINISTIC BEGIN INSERT INTO t VALUES (n); RETURN n; END
+    IF added(3) THEN DO 1; END IF
+    BEGIN NOT ATOMIC DECLARE n INT DEFAULT added(4); END
+  dropping a table that is locked under an alias: |
+    CREATE TABLE parent (id INT PRIMARY KEY)
+    CREATE TABLE child (id INT PRIMARY KEY REFERENCES parent (id))
+    LOCK TABLES child AS c WRITE, parent AS p READ
+    DROP TABLE parent --> 1099
+    DROP TABLE child
+    UNLOCK TABLES
+    CREATE TABLE child (id INT PRIMARY KEY)
   a failed DROP TABLE that names a temporary table: |
     CREATE TEMPORARY TABLE scratch (id INT)
     DROP TABLE missing, scratch --> 1051

@@ -881,7 +881,7 @@ exotic-results:
   - {kind: error, last_statement: '\Adrop\s+table', detail: 'writer: error 1267', settings: ucs2}
   - {kind: error, last_statement: '\Aexecute\s.*\busing\s', detail: '\Aplain: error 4032.*writer: error 1064'}
   # A statement with two faults gets the error of the check that precedes replication.
-  - {kind: error, detail: '\Aplain: error \d+[^\n]*\nwriter: error (1044|1099|1100|1133|1142|1192|1227|1290|1352|1361|1410|1446|1959) '}
+  - {kind: error, detail: '\Aplain: error \d+[^\n]*\nwriter: error (1044|1099|1100|1133|1142|1192|1227|1290|1352|1361|1410|1446|1698|1959) '}
   # One server grants to the other accounts before it fails.
   - {kind: definitions, last_statement: '\b(grant|revoke)\s.*\b(to|from)\s.*,', detail: '\A(GRANT|ACCOUNT)'}
   # The stored mode is the one with which the text was parsed.

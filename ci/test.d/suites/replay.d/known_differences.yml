@@ -887,6 +887,7 @@ exotic-results:
   # The stored mode is the one with which the text was parsed.
   - {kind: definitions, last_statement: '\bset\s+statement\s.*\bsql_mode\b', detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)'}
   - {kind: definitions, last_statement: '\Aexecute\s', settings: sql_mode, detail: '\A(TRIGGERS|EVENT|PROCEDURE|FUNCTION|PACKAGE)[^\n]*\nplain: [A-Z_0-9,]*\nwriter: [A-Z_0-9,]*\z'}
+  - {kind: definitions, last_statement: '\Aexecute\s', settings: sql_mode, detail: '\ATRIGGERS[^\n]*\nplain: sql_modes=[\d ]+\nwriter: sql_modes=[\d ]+\z'}
   # Stored text always quotes names.
   - {kind: definitions, detail: '\A(VIEW|TRIGGERS)', settings: sql_quote_show_create}
   - {kind: definitions, detail: '\A(VIEW|TRIGGERS)', last_statement: sql_quote_show_create}
@@ -907,7 +908,13 @@ exotic-results:
   - {kind: definitions, last_statement: '\balter\s+user\s.*\bcurrent_user\b.*\bidentified\b', detail: '\AACCOUNT'}
   - {kind: definitions, last_statement: '\A(execute|call)\s', schema: '\balter\s+user\s[^\n]*\bcurrent_user\b[^\n]*\bidentified\b', detail: '\AACCOUNT'}
   - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
+  # One server reports the missing lock in a row, and needs only a read lock for ANALYZE.
+  - {kind: error, last_statement: '\b(analyze|optimize|repair)\s+partition\b', detail: '\Aplain: OK\nwriter: error (1099|1100) '}
   cases:
+  - |
+    CREATE TABLE visits (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2
+    LOCK TABLES visits READ
+    ALTER TABLE visits ANALYZE PARTITION p0
   - |
     CREATE TABLE stock (item INT, shelf INT, KEY (item, shelf))
     CREATE TABLE wanted (item INT)

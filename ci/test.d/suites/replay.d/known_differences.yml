@@ -910,7 +910,13 @@ exotic-results:
   - {kind: error, statement: 'truncate\s+partition', detail: '\Aplain: error 1100.*writer: OK'}
   # One server reports the missing lock in a row, and needs only a read lock for ANALYZE.
   - {kind: error, last_statement: '\b(analyze|optimize|repair)\s+partition\b', detail: '\Aplain: OK\nwriter: error (1099|1100) '}
+  # ANALYZE TABLE is replicated, so it counts as a write.
+  - {kind: error, last_statement: '\banalyze\s+table\b', detail: '\Aplain: OK\nwriter: error 1792 '}
   cases:
+  - |
+    CREATE TABLE visits (id INT PRIMARY KEY)
+    SET SESSION TRANSACTION READ ONLY
+    ANALYZE TABLE visits
   - |
     CREATE TABLE visits (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2
     LOCK TABLES visits READ

@@ -9,6 +9,7 @@ module Statements
   # comparison then shows whether the refusal has changed anything, and the script can continue.
   class ScriptPlayer < Replay::Player
     # The errors with which a cluster refuses a statement, and what tells them from the same errors of one server.
+    # Only a cluster returns 4165, so any message counts. A session's character set can make it unreadable.
     REFUSALS = { 4165 => '', 1235 => 'Galera', 1148 => 'streaming replication' }.freeze
     # A wrong, old-style or expired password, an account for another user of the system, and a locked account.
     DENIED_LOGINS = [1045, 1275, 1698, 1820, 1862, 4151].freeze

@@ -64,6 +64,15 @@ RSpec.describe 'replay of archived binlogs', type: :cluster do
     expect(backup(1, 'restore', '--to-end').text).to match(/takes about .*, including .* for the binlogs/)
   end
 
+  it 'applies DDL from a session whose stopword table was dropped', :patched do
+    rows(0, 'CREATE DATABASE texts; CREATE TABLE texts.words (value VARCHAR(30) PRIMARY KEY)')
+    start_from_new_backup
+    rows(0, "SET innodb_ft_user_stopword_table = 'texts/words'; DROP TABLE texts.words; " \
+            "CREATE TABLE texts.copied (PRIMARY KEY (id)) SELECT 1 AS id, 'kept' AS body")
+    archive_everything
+    expect(expect_success(dump('texts')).out).to include("(1,'kept')")
+  end
+
   it 'merges small transactions, with their cascades and history, and still ends at an exact one' do
     rows(0, 'CREATE DATABASE small; USE small; ' \
             'CREATE TABLE parent (id INT PRIMARY KEY, name VARCHAR(20) UNIQUE, FULLTEXT (name)); ' \

@@ -33,6 +33,30 @@ optional primary keys:
     DROP TABLE child
     UNLOCK TABLES
     CREATE TABLE child (id INT PRIMARY KEY)
+  DDL after a setting that gave a warning: |
+    CREATE TABLE t (id INT PRIMARY KEY)
+    SET old_mode = 'NO_PROGRESS_INFO,UTF8_IS_UTF8MB3', innodb_default_encryption_key_id = 5
+    OPTIMIZE TABLE t
+    ALTER TABLE t ADD id INT --> 1060
+    INSERT INTO t VALUES (1)
+  a failed account statement after a setting that gave a warning: |
+    CREATE TABLE t (id INT PRIMARY KEY)
+    admin> SET old_mode = 'NO_PROGRESS_INFO,UTF8_IS_UTF8MB3', innodb_default_encryption_key_id = 5
+    admin> SET PASSWORD FOR missing = PASSWORD('secret') --> 1133
+    admin> SET DEFAULT ROLE NONE FOR missing --> 1960
+    INSERT INTO t VALUES (1)
+  DDL after the session's stopword table was dropped: |
+    CREATE TABLE words (value VARCHAR(30) PRIMARY KEY)
+    SET innodb_ft_user_stopword_table = 'test/words'
+    admin> SET innodb_ft_user_stopword_table = 'test/words'
+    other> DROP TABLE words
+    CREATE TABLE copied (PRIMARY KEY (id)) SELECT 1 AS id
+    admin> CREATE USER present
+    admin> SET PASSWORD FOR present = PASSWORD('secret')
+    CREATE TABLE t (id INT PRIMARY KEY, body TEXT, FULLTEXT (body))
+    INSERT INTO t VALUES (1, 'the words')
+    SELECT id FROM t WHERE MATCH (body) AGAINST ('words')
+    other> SET STATEMENT innodb_ft_user_stopword_table = 'test/words' FOR DROP TABLE t --> 1231
   a failed DROP TABLE that names a temporary table: |
     CREATE TEMPORARY TABLE scratch (id INT)
     DROP TABLE missing, scratch --> 1051

@@ -44,7 +44,7 @@ RSpec.describe 'a fault of one machine', :patched, type: :cluster do
     seqno = wsrep(writer, 'last_committed')
     expect { sleep 8 }.not_to(change { wsrep(writer, 'last_committed') }.from(seqno))
     # Debian's server goes on without its binary log.
-    lab.with_program_wrapper(writer, 'mariadbd', 'exec -a "$0" /usr/sbin/mariadbd "$@"') do
+    lab.with_program_wrapper(writer, 'mariadbd', %(exec -a "$0" #{lab.series.usr}/sbin/mariadbd "$@")) do
       lab.restart(writer)
       wait('the role to return') { ctl(writer, 'switchover', writer, limit: 200).ok? }
       suspend_agent(writer)

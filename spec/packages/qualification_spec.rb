@@ -141,11 +141,11 @@ RSpec.describe Release::Qualification do
     expect(qualify(checks).table).to match(%r{bad .* failed.*\n.* not run: 1 of 2 parts; row/second: needs tool})
   end
 
-  it 'compiles every package, and runs 140 chaos schedules on the compiled servers' do
+  it 'compiles every package, and runs 180 chaos schedules on the compiled servers' do
     commands = Release.checks_of('HEAD').map(&:command).join("\n")
     expect(Release.checks_of('HEAD').select { |check| check.row == 'compile' }.map { |check| check.command.split.last })
       .to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
-    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(140)
+    expect(commands.scan(/chaos (\d+) --seed/).sum { |count,| Integer(count) }).to eq(180)
     expect(commands.lines.grep(%r{ci/chaos })).to all(include('ci/setup servers'))
   end
 end

@@ -14,8 +14,8 @@ haproxy/haproxy-3.0.11.tar.gz:
   size: 4738655
   sha: sha256:a133e2d550c5fd9a849b5c7ab17bb945bcdad209ca140d41f45ebf31943ae783
 mariadb-galera/crates.tar:
-  size: 56883200
-  sha: sha256:2606bfe98d1e6cad6a3e219a894a93a8a18247fbf4f84c863d07b62c2f9e94ed
+  size: 57006080
+  sha: sha256:2cf1586d2278859e617767be01badd83104d3a757a78d25c347f83c75b49a70a
 mariadb/fmt-9.1.0+ds1.tar.gz:
   size: 318367
   sha: sha256:84ce1c2d0be3a9863935137969dcec6970125caac032f82474640bfc81463583
